@@ -46,7 +46,7 @@ internal sealed partial class CompiledRelease
 
     private readonly Assembly _assembly;
     private readonly ServiceProvider _services;
-    private readonly Dictionary<char, Release> _releases = [];
+    private readonly Dictionary<(char, int?), Release> _releases = [];
 
     public CompiledRelease(IEnumerable<string> cases)
     {
@@ -105,19 +105,22 @@ internal sealed partial class CompiledRelease
     public object? Call(int number, string method, params object?[] arguments) =>
         _assembly.GetType($"C{number}.T")?.GetMethod(method)?.Invoke(null, arguments);
 
-    public Release With(char serializer)
+    /// <summary>A case may change the settings of the JSON serializers, with <c>T.Configure</c>.</summary>
+    public Release With(char serializer, int? number = null)
     {
+        number = _assembly.GetType($"C{number}.T")?.GetMethod("Configure") is null ? null : number;
         lock (_releases)
         {
-            return _releases.TryGetValue(serializer, out var known)
+            return _releases.TryGetValue((serializer, number), out var known)
                 ? known
-                : _releases[serializer] = Create(serializer, new());
+                : _releases[(serializer, number)] = Create(serializer, new(), number);
         }
     }
 
-    public Release Create(char serializer, RaftGrainStorageOptions options)
+    public Release Create(char serializer, RaftGrainStorageOptions options, int? number = null)
     {
-        var json = new OrleansJsonSerializerOptions();
+        var (json, text) = (new OrleansJsonSerializerOptions(), new SystemTextJsonGrainStorageSerializerOptions());
+        Call(number ?? -1, "Configure", json.JsonSerializerSettings, text.JsonSerializerOptions);
         json.JsonSerializerSettings.SerializationBinder = new OrleansJsonSerializationBinder(
             _services.GetRequiredService<TypeConverter>(),
             _services.GetRequiredService<TypeResolver>()
@@ -126,9 +129,7 @@ internal sealed partial class CompiledRelease
         {
             Binary => new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>()),
             Newtonsoft => new JsonGrainStorageSerializer(new(Options.Create(json))),
-            _ => new SystemTextJsonGrainStorageSerializer(
-                Options.Create(new SystemTextJsonGrainStorageSerializerOptions())
-            ),
+            _ => new SystemTextJsonGrainStorageSerializer(Options.Create(text)),
         };
         return new(
             "raft",
@@ -180,7 +181,7 @@ internal sealed class Deployments(int number, char serializer)
     /// <summary>Starts a release. Returns its refusal, or null.</summary>
     public async Task<string?> StartAsync(CompiledRelease compiled, Release? release = null)
     {
-        release ??= compiled.With(serializer);
+        release ??= compiled.With(serializer, number);
         var (kind, writer) = (compiled.KindOf(number), release.Serializers.Writer!);
         var check = new ReleaseCheck(_history);
         check.Refusals.AddRange(release.ContractOf(writer)!.FaultsOf(kind.Stored));
@@ -195,7 +196,7 @@ internal sealed class Deployments(int number, char serializer)
     /// <summary>Stores a state, unless it would not be read back.</summary>
     public bool TryAdd(CompiledRelease compiled, object state)
     {
-        var (release, kind) = (compiled.With(serializer), compiled.KindOf(number));
+        var (release, kind) = (compiled.With(serializer, number), compiled.KindOf(number));
         var writer = release.Serializers.Writer!;
         var bytes = TypedSerializer.For(kind.Stored, writer).Write(state);
         var values = _values[release] = _values.GetValueOrDefault(release)
@@ -212,16 +213,16 @@ internal sealed class Deployments(int number, char serializer)
 
     public object Read(CompiledRelease compiled, int at) =>
         TypedSerializer
-            .For(compiled.KindOf(number).Stored, compiled.With(serializer).Serializers.Writer!)
+            .For(compiled.KindOf(number).Stored, compiled.With(serializer, number).Serializers.Writer!)
             .Read(Stored[at].Bytes)!;
 
     public KindView ViewOf(CompiledRelease compiled) =>
-        new(compiled.With(serializer), compiled.KindOf(number), _history);
+        new(compiled.With(serializer, number), compiled.KindOf(number), _history);
 
     /// <summary>Replaces a state as a grain's write does. Returns the members for which it is refused.</summary>
     public string[] Replace(CompiledRelease compiled, int at, object state)
     {
-        var (release, kind) = (compiled.With(serializer), compiled.KindOf(number));
+        var (release, kind) = (compiled.With(serializer, number), compiled.KindOf(number));
         var id = release.Serializers.Writer!.SerializerId;
         var kept = ViewOf(compiled)
             .Keep(Stored[at], id, TypedSerializer.For(kind.Stored, release.Serializers.Writer).Write(state));

@@ -66,6 +66,25 @@ public sealed class ForeignMemberTests
                 public static bool IsKept(S s) =>
                     s.Visits == 1 && s.Lines.All(l => l.Note == l.Count && l.Owner == s); }#
             """,
+        """
+            [G] class S { [0] int Visits {;} [1] object List {;} [2] object Map {;} [3] P Box {;}
+                [4] IEnumerable<B> All {;} }
+            [G] class B { } [G] class L : B { [0] int Count {;} #[1] int Note {;}# }
+            [G] abstract class P { } [G] class Q<X> : P { [0] X V {;} }
+            public static partial class T {
+                public static void Visit(S s) => s.Visits++;
+                public static void Add(S s) => ((List<L>)s.List).Add(new());
+                public static void Change(S s) => ((Q<L>)s.Box).V.Count++; }
+            #public static partial class T {
+                public static S Unused() => new() { List = new List<L> { new() { Count = 1 } } };
+                public static S Filled() => new() {
+                    List = new List<L> { new() { Count = 1 }, new() { Count = 1, Note = 5 } },
+                    Map = new Dictionary<int, L[]> { [1] = [new() { Note = 6 }] },
+                    Box = new Q<L> { V = new() { Note = 7 } }, All = new List<L> { new() { Note = 8 } } };
+                public static bool IsKept(S s) => s is {
+                    Visits: 1, List: List<L> and [{ Note: 0 }, { Note: 5 }], Box: Q<L> { V.Note: 7 } }
+                    && s.All.Single() is L { Note: 8 } && ((Dictionary<int, L[]>)s.Map)[1][0].Note == 6; }#
+            """,
     ];
 
     private static readonly Lazy<CompiledRelease> First = new(static () =>
@@ -139,6 +158,19 @@ public sealed class ForeignMemberTests
         Assert.Empty(Write(deployments, "Visit", 4));
 
         Assert.Equal(true, Next.Value.Call(4, "IsKept", deployments.Read(Next.Value, 0)));
+    }
+
+    [Fact]
+    public async Task Those_of_classes_that_only_a_type_argument_names_are_kept_or_fail_the_write()
+    {
+        var deployments = await RollBackAsync('B', "Filled", 5);
+
+        Assert.Empty(Write(deployments, "Visit", 5));
+        Assert.Equal(["Note"], Write(deployments, "Add", 5));
+        Assert.Equal(["Note"], Write(deployments, "Change", 5));
+
+        Assert.Equal(true, Next.Value.Call(5, "IsKept", deployments.Read(Next.Value, 0)));
+        Assert.Empty(Write(await RollBackAsync('B', "Unused", 5), "Add", 5));
     }
 
     private static string[] Write(Deployments deployments, string change, int number = 0)

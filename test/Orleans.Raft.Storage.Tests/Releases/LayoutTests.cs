@@ -34,6 +34,19 @@ public sealed class LayoutTests
     private const string Hook =
         "[System.Runtime.Serialization.OnDeserialized] void Up(System.Runtime.Serialization.StreamingContext c)";
     private const string Stage = "[G] class S { [0] E V {;} } public enum E ";
+    private const string Based = "[G] class Base { [0] int A {;} } [G] class L : Base { [0] int B {;} }";
+    private const string Strings = "[Sj.JsonNumberHandling((Sj.JsonNumberHandling)3)] ";
+    private const string Preserve = "s.ReferenceHandler = Sj.ReferenceHandler.Preserve";
+    private const string Strict = "s.RespectNullableAnnotations = true; s.DefaultIgnoreCondition = 0";
+    private const string CamelCase =
+        "s.PropertyNamingPolicy = System.Text.Json.JsonNamingPolicy.CamelCase; "
+        + "n.ContractResolver = new Nj.Serialization.CamelCasePropertyNamesContractResolver()";
+    private const string Standing = """
+        public class X { public int A {;} } [G] struct D { [0] int A; }
+        [RegisterConverter] public sealed class Ds : IConverter<X, D> {
+            public X ConvertFromSurrogate(in D d) => new() { A = d.A };
+            public D ConvertToSurrogate(in X x) => new() { A = x.A }; }
+        """;
 
     private static readonly Case[] Cases =
     [
@@ -665,6 +678,236 @@ public sealed class LayoutTests
             "[G] class S { [0] string First {;} [1] string Second {;} [2] string Third {;} [3] string Last {;} }",
             "[G] class S { [1] string Second {;} [2] string Third {;} [3] string Last {;} }"
         ),
+        Retyped("int?", "long?", "5", "+++"),
+        Retyped("uint", "long", "5", "-++"),
+        Retyped("long", "double", "long.MaxValue - 1", "---"),
+        Retyped("bool", "int", "true", "---"),
+        Retyped("int", "bool", "5", "---"),
+        Retyped("Guid", "string", "Guid.NewGuid()", "-++"),
+        Retyped("string", "Guid", "\"ann\"", "---"),
+        Retyped("string", "List<string>", "\"ann\"", "---"),
+        Retyped("DateTime", "DateTimeOffset", "DateTime.UtcNow", "-++"),
+        Retyped("DateTime", "DateOnly", "DateTime.UtcNow", "---"),
+        Retyped("DateTimeOffset", "DateTime", "DateTimeOffset.UtcNow.ToOffset(new(5, 45, 0))", "---"),
+        Retyped("int", "TimeSpan", "5", "---"),
+        Retyped("int", "E", "1", "+++", "public enum E { A, B }"),
+        Retyped("E", "int", "E.B", "+++", "public enum E { A, B }"),
+        Retyped("E", "E?", "E.B", "+++", "public enum E { A, B }"),
+        Retyped("E", "F", "E.B", "---", "public enum E { A, B } public enum F { B, A }"),
+        Retyped("List<int?>", "List<int>", "[1, null]", "---"),
+        Retyped("List<int>", "ImmutableList<int>", "[1]", "-.+"),
+        Retyped("HashSet<int>", "List<int>", "[1]", "-.+"),
+        Retyped("Queue<int>", "Stack<int>", "new([1, 2])", "---"),
+        Retyped("Dictionary<int, int>", "Dictionary<long, long>", "new() { [1] = 2 }", "+.+"),
+        Retyped("Dictionary<int, int>", "Dictionary<string, int>", "new() { [1] = 2 }", "--+"),
+        Retyped("Dictionary<string, int>", "Dictionary<int, int>", "new() { [\"a\"] = 2 }", "---"),
+        Retyped("Dictionary<int, int>", "SortedDictionary<int, int>", "new() { [1] = 2 }", "-.+"),
+        Retyped("Dictionary<int, int>", "IReadOnlyDictionary<int, int>", "new() { [1] = 2 }", "+++"),
+        Retyped("(int, string)", "(string, int)", "(1, \"a\")", "---"),
+        Retyped("(int, int)", "L", "(1, 2)", "---", Line),
+        Retyped("Box<int>", "Box<long>", "new() { V = 1 }", "+-+", "[G] class Box<X> { [0] X V {;} }"),
+        Retyped("Card", "P", "new() { No = \"7\" }", "-+.", Card),
+        Retyped("L", "object", One, "-+.", Line),
+        Retyped("object", "L", One, ">+.", Line),
+        Changed("class to struct", "+++", One, Line, "class L", "struct L"),
+        Changed("class to struct with a null", "---", "null", Line, "class L", "struct L"),
+        Changed("struct to class", "+++", One, Line.Replace("class", "struct"), "struct L", "class L"),
+        Changed("sealed", "+++", One, Line, "class L", "sealed class L"),
+        Changed("field", "+++", One, Line, "A {;}", "A;"),
+        Changed("init-only", "+++", One, Line, "int A {;}", "required int A { get; init; }"),
+        Changed("empty base class", "-++", One, Line + "[G] class Z { }", "class L", "class L : Z"),
+        Changed("base class renamed", "+++", One, Based, "Base", "Entity"),
+        Changed("base class merged", "-++", One, Based, "L : Base {", "L { [1] int A {;}"),
+        Changed("member ignored", "+++", One, Line, "[0]", "[Nj.JsonIgnore, Sj.JsonIgnore] [0]"),
+        Changed("contract without members", ".-.", One, Line, "[G]", "[System.Runtime.Serialization.DataContract] [G]"),
+        Changed(
+            "name in another case",
+            "++-",
+            One,
+            Line,
+            "[0]",
+            "[Nj.JsonProperty(\"a\"), Sj.JsonPropertyName(\"a\")] [0]"
+        ),
+        Changed("names swapped", ".--", One, StoredAs("A", "B"), StoredAs("A", "B"), StoredAs("B", "A")),
+        Changed(
+            "omitted zero with an initializer",
+            "-..",
+            "new()",
+            "[OmitDefaultMemberValues] " + Line,
+            "A {;}",
+            "A {;} = 3;"
+        ),
+        Changed("enum widened", "+++", "L.B", "public enum L { A, B }", "L {", "L : long {"),
+        Changed("enum as a byte", "-++", "L.B", "public enum L { A, B }", "L {", "L : byte {"),
+        new("enum behind object", "www", "new() { V = E.B }", Holding("object") + "public enum E { A, B }"),
+        new(
+            "empty list behind object",
+            "--.",
+            "new() { V = new List<L>() }",
+            Holding("object") + Line,
+            Holding("object")
+        ),
+        new(
+            "enum elements behind object",
+            "--.",
+            "new() { V = new List<E> { E.B } }",
+            Holding("object") + "public enum E { A, B }",
+            Holding("object") + "public enum E { B, A }"
+        ),
+        new(
+            "null behind object",
+            "-..",
+            "new() { V = new List<L> { new() } }",
+            Holding("object") + Line.Replace("int A", "int? A"),
+            Holding("object") + Line
+        ),
+        new("enum as names", ".++", "new() { V = E.B }", Stage + "{ A, B }", Named("A, B")),
+        new("enum as numbers", ".+-", "new() { V = E.B }", Named("A, B"), Stage + "{ A, B }"),
+        new(
+            "enum as names only",
+            "..-",
+            "new() { V = E.B }",
+            Stage + "{ A, B }",
+            Stage + "{ A, B }" + With("s.Converters.Add(new Sj.JsonStringEnumConverter(null, false))")
+        ),
+        new(
+            "enum with another stored name",
+            ".--",
+            "new() { V = E.B }",
+            Named($"A, {Called("x")} B"),
+            Named($"A, {Called("y")} B")
+        ),
+        new(
+            "enum renamed with its stored name",
+            ".++",
+            "new() { V = E.B }",
+            Named("A, B"),
+            Named($"A, {Called("B")} X")
+        ),
+        new(
+            "enum key with another stored name",
+            ".-.",
+            "new() { V = new() { [E.B] = 1 } }",
+            Keyed($"A, {Called("x")} B"),
+            Keyed($"A, {Called("y")} B")
+        ),
+        new("enum elements by name, renamed", ".-.", "new() { V = [E.B] }", Items("A, B"), Items("A, X")),
+        new("enum elements by name, inserted", ".+.", "new() { V = [E.B] }", Items("A, B"), Items("A, X, B")),
+        new("strings for numbers added", "..+", "new() { V = 1.50m }", Holding("decimal"), Quoted("decimal")),
+        new("strings for numbers removed", "..-", "new() { V = 5 }", Quoted("long"), Holding("long")),
+        new("strings for elements removed", "..-", "new() { V = [5] }", Quoted("List<long>"), Holding("List<long>")),
+        new("strings for no element removed", "..+", "new() { V = [] }", Quoted("List<long>"), Holding("List<long>")),
+        new("strings for a class removed", "..-", Paid, Strings + Cents, Cents),
+        new("strings for all removed", "..-", Paid, Cents + With("s.NumberHandling = (Sj.JsonNumberHandling)3"), Cents),
+        new(
+            "strings only read",
+            "..+",
+            Paid,
+            Strings + Cents,
+            Cents + With("s.NumberHandling = (Sj.JsonNumberHandling)1")
+        ),
+        new("strings no longer read", "..-", "new() { V = \"5\" }", Holding("string"), Quoted("int"), Holding("int")),
+        new(
+            "infinity removed",
+            "..-",
+            "new() { V = double.PositiveInfinity }",
+            Holding("double") + With("s.NumberHandling = (Sj.JsonNumberHandling)4"),
+            Holding("double")
+        ),
+        new("naming policy", ".+-", Paid, Cents, Cents + With(CamelCase)),
+        new(
+            "naming policy in any case",
+            "..>",
+            Paid,
+            Cents,
+            Cents + With($"{CamelCase}; s.PropertyNameCaseInsensitive = true")
+        ),
+        new(
+            "fields excluded",
+            "..-",
+            Paid,
+            Cents.Replace("Cents {;}", "Cents;"),
+            Cents.Replace("Cents {;}", "Cents;") + With("s.IncludeFields = false")
+        ),
+        new(
+            "references added",
+            "..+",
+            $"new() {{ V = [{One}] }}",
+            Holding("List<L>") + Line,
+            Holding("List<L>") + Line + With(Preserve)
+        ),
+        new(
+            "references removed",
+            "..-",
+            $"new() {{ V = [{One}] }}",
+            Holding("List<L>") + Line + With(Preserve),
+            Holding("List<L>") + Line
+        ),
+        new("unused references removed", "..+", Paid, Cents + With(Preserve), Cents),
+        new(
+            "shared references removed",
+            "..-",
+            $"{One} is var l ? new() {{ Second = l, Third = l }} : null",
+            Sharing("") + With(Preserve),
+            Sharing("")
+        ),
+        new(
+            "null no longer allowed",
+            "..-",
+            "new()",
+            Holding("string?") + With(Strict),
+            Holding("string") + With(Strict)
+        ),
+        new("null no longer accepted", ".-.", "new()", Required("AllowNull"), Required("Always")),
+        new(
+            "format of dates",
+            ".-.",
+            "new() { V = new(2020, 1, 2) }",
+            Holding("DateTime") + With("n.DateFormatString = \"dd.MM.yyyy\""),
+            Holding("DateTime") + With("n.DateFormatString = \"MM.dd.yyyy\"")
+        ),
+        new(
+            "converter of dates removed",
+            ".-.",
+            "new() { V = DateTime.UnixEpoch.AddDays(1) }",
+            Holding("DateTime") + With("n.Converters.Add(new Nj.Converters.UnixDateTimeConverter())"),
+            Holding("DateTime")
+        ),
+        new(
+            "type names removed",
+            ".-.",
+            "new() { V = new Card() }",
+            Holding("P") + Card,
+            Holding("P") + Card + With("n.TypeNameHandling = 0")
+        ),
+        new(
+            "discriminator's value changed",
+            "..-",
+            "new() { V = new Q() }",
+            Derived("kind"),
+            Derived("kind").Replace("\"q\"", "\"r\"")
+        ),
+        new(
+            "subclass renamed with its discriminator",
+            "..+",
+            "new() { V = new Q() }",
+            Derived("kind"),
+            Derived("kind").Replace("Q", "R")
+        ),
+        new(
+            "own discriminator changed",
+            "..-",
+            "new() { V = new() }",
+            Derived("kind").Replace("typeof(Q)", "typeof(P)"),
+            Derived("kind").Replace("typeof(Q), \"q\"", "typeof(P), \"p\"")
+        ),
+        new(
+            "surrogate replaced by the class",
+            "+..",
+            "new() { V = new() { A = 1 } }",
+            Holding("X") + Standing,
+            Holding("X") + "[G] class X { [0] int A {;} }"
+        ),
     ];
 
     private static readonly Lazy<CompiledRelease[]> Releases = new(static () =>
@@ -837,6 +1080,34 @@ public sealed class LayoutTests
                     System.Text.Json.JsonSerializerOptions o) => w.WriteNumberValue({{stored}});
             }
             """;
+
+    private static string With(string settings) =>
+        "public static partial class T { public static void Configure(Nj.JsonSerializerSettings n, "
+        + $"System.Text.Json.JsonSerializerOptions s) {{ {settings}; }} }}";
+
+    private static string Quoted(string type) => Holding(type).Replace("[0]", $"{Strings}[0]");
+
+    private static string Called(string name) =>
+        $"""[System.Runtime.Serialization.EnumMember(Value = "{name}"), Sj.JsonStringEnumMemberName("{name}")]""";
+
+    private static string StoredAs(string first, string second) =>
+        Line.Replace("[0]", $"""[Nj.JsonProperty("{first}"), Sj.JsonPropertyName("{first}")] [0]""")
+            .Replace("[1]", $"""[Nj.JsonProperty("{second}"), Sj.JsonPropertyName("{second}")] [1]""");
+
+    private static string Items(string values) =>
+        Holding("List<E>")
+            .Replace("[0]", "[Nj.JsonProperty(ItemConverterType = typeof(Nj.Converters.StringEnumConverter))] [0]")
+        + $"public enum E {{ {values} }}";
+
+    private static string Required(string rule) =>
+        Holding("string").Replace("[0]", $"[Nj.JsonProperty(Required = Nj.Required.{rule})] [0]")
+        + With("n.NullValueHandling = 0; n.DefaultValueHandling = 0");
+
+    private static Case Retyped(string from, string to, string value, string verdicts, string more = "") =>
+        new($"{from} to {to}", verdicts, $"new() {{ V = {value} }}", Holding(from) + more, Holding(to) + more);
+
+    private static Case Changed(string name, string verdicts, string value, string source, string from, string to) =>
+        new(name, verdicts, $"new() {{ V = {value} }}", Holding("L") + source, Holding("L") + source.Replace(from, to));
 
     private static Case Inside(string type, string value, string more = "") =>
         new(

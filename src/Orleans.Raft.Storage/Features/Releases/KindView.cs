@@ -82,9 +82,9 @@ internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistor
             return (payload, null, []);
         }
 
-        var format = release.ContractOf(release.Serializers.Of(stored.Serializer))!.Format;
+        var contract = release.ContractOf(release.Serializers.Of(stored.Serializer))!;
         var members = new ForeignMembers(
-            format.Parse(stored.Bytes),
+            contract.Parse(stored.Bytes),
             later.Select(other =>
                 (family!.From(other), (Func<Change, bool>)(one => Foreign[other.Tag].Contains(one.Id)))
             )
@@ -100,9 +100,9 @@ internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistor
             return (payload, null, [.. members.All]);
         }
 
-        var next = format.Parse(payload);
+        var next = contract.Parse(payload);
         return members.CopyTo(next) is { Count: > 0 } lost ? (payload, null, [.. lost])
-            : format.Write(next) is { } whole ? (whole, comparison.Written.Tag, [])
+            : contract.Format.Write(next) is { } whole ? (whole, comparison.Written.Tag, [])
             : (payload, null, [.. members.All]);
     }
 

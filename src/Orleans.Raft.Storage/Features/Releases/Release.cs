@@ -139,7 +139,7 @@ internal sealed class Release(
 
     public PayloadCheck PayloadCheckOf(DeclaredKind kind, SerializerId id) =>
         new(
-            ContractOf(serializers.Of(id))!.Format,
+            ContractOf(serializers.Of(id))!,
             TypedSerializer.For(AsReadBy(kind, serializers.Of(id))!.Stored, serializers.Of(id).Serializer)
         );
 

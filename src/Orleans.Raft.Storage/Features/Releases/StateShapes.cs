@@ -94,6 +94,13 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
         where closed is not null && closed != type
         select closed;
 
+    /// <summary>The application's enums, which need no attribute, if a member of a type can hold them.</summary>
+    public IEnumerable<Type> EnumsIn(Type type) =>
+        from assembly in type == typeof(object) ? assemblies : []
+        from one in _types.GetOrAdd(assembly, FindTypes)
+        where one is { IsEnum: true, ContainsGenericParameters: false }
+        select one;
+
     /// <summary>False for what the generator adds to an application, and for exceptions.</summary>
     public static bool MayBeStored(Type type) =>
         StateComparison.IsOfApplication(type)

@@ -236,7 +236,9 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
 
     private SortedDictionary<string, string>? SubclassesOf(Type type) =>
         SubclassesOf(
-            from one in (type.IsSealed ? [] : Generated).Concat(Shapes.GenericSubclassesOf(type))
+            from one in (type.IsSealed ? [] : Generated)
+                .Concat(Shapes.GenericSubclassesOf(type))
+                .Concat(Shapes.EnumsIn(type))
             where
                 one != type
                 && one is { IsAbstract: false, IsGenericTypeDefinition: false }
@@ -247,7 +249,8 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
             select (TypeLayout.WithoutArguments(name), one)
         );
 
-    private string? StoredNameOf(Type type)
+    /// <inheritdoc/>
+    protected override string? StoredNameOf(Type type)
     {
         try
         {

@@ -18,6 +18,12 @@ internal sealed record StoredMember(MemberInfo Info, string Key)
     /// <summary>A converter of this member alone.</summary>
     public object? Converter { get; init; }
 
+    /// <summary>The name of its type, if a setting of this member changes how that is stored.</summary>
+    public string? Variant { get; init; }
+
+    /// <summary>Whether a payload in which it is null can't be read.</summary>
+    public bool RejectsNull { get; init; }
+
     /// <inheritdoc cref="MemberLayout.OmitsDefault"/>
     public bool OmitsDefault { get; init; }
 
@@ -45,6 +51,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     private readonly Queue<(string Name, Func<TypeLayout> Describe)> _open = new();
     private readonly ConcurrentDictionary<Type, ClassFields> _fields = new();
     private readonly ConcurrentDictionary<Type, bool> _exact = new();
+    private readonly ConcurrentDictionary<string, (string Key, string? Name)[]> _implied = new();
 
     public abstract IPayloadFormat Format { get; }
 
@@ -104,6 +111,31 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
         return _fields.GetValueOrDefault(type);
     }
 
+    /// <summary>Takes a stored state apart, with all that this release knows of the classes in it.</summary>
+    /// <remarks>
+    /// A layout can't list each <c>List&lt;Line&gt;</c> that a member of the type <c>object</c> may hold, and the
+    /// elements of such a list may be stored without names. They get the names that the list's own name implies.
+    /// </remarks>
+    public StoredValue Parse(ReadOnlyMemory<byte> payload)
+    {
+        var root = Format.Parse(payload);
+        foreach (var value in root.All().Where(static one => one.Parts is not null))
+        {
+            if ((value.TypeName ?? value.ImpliedName) is { } owner && owner.Contains('[', StringComparison.Ordinal))
+            {
+                foreach (var (key, name) in _implied.GetOrAdd(owner, ImpliedBy))
+                {
+                    value.Get(key).ToList().ForEach(part => part.ImpliedName = name);
+                }
+            }
+        }
+
+        return root;
+    }
+
+    /// <summary>The name that payloads have for a class; null if they have none.</summary>
+    protected virtual string? StoredNameOf(Type type) => null;
+
     /// <summary>Describes a type that is no enum and can't be null.</summary>
     protected abstract TypeLayout Describe(Type type);
 
@@ -116,6 +148,9 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     protected virtual object?[]? ArgumentsOf(ConstructorInfo constructor) =>
         new object?[constructor.GetParameters().Length];
 
+    /// <summary>Says how the serializer's settings change the form of a plain value; null if they don't.</summary>
+    protected virtual string? VariantOf(Type type) => null;
+
     /// <summary>The name by which a member refers to a type, which is described later.</summary>
     /// <param name="type">The type.</param>
     /// <param name="variant">Says how this use differs from others, as by a converter.</param>
@@ -124,6 +159,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     {
         var plain = Nullable.GetUnderlyingType(type) ?? type;
         var name = plain.IsAssignableTo(typeof(IAddressable)) ? nameof(GrainReference) : StateShapes.NameOf(plain);
+        variant ??= VariantOf(plain);
         name = variant is null ? name : $"{name} {variant}";
         if (name.Length < MaxNameLength && _described.TryAdd(name, TypeLayout.Plain))
         {
@@ -193,7 +229,10 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
                     ? one.Info.Name.TrimStart('<').Split('>')[0]
                     : "",
                 one.Key,
-                one.Converter is { } converter ? Use(one.Type, converter) : Use(one.Type)
+                (one.Converter is { } converter ? Use(one.Type, converter) : one.Variant ?? Use(one.Type)) is var name
+                && one.RejectsNull
+                    ? name.TrimEnd('?')
+                    : name
             )
             {
                 Initial = initials.Of(one),
@@ -243,6 +282,23 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
 
     protected MemberLayout Part(string key, Type type) => new("", key, Use(type));
 
+    private (string Key, string? Name)[] ImpliedBy(string stored)
+    {
+        if (ResolveOrGiveUp(stored) is not { } type)
+        {
+            return [];
+        }
+
+        var (root, types) = Reach(type, static one => one.AllMembers.Select(static member => member.Type));
+        return
+        [
+            .. from member in types.GetValueOrDefault(root.TrimEnd('?'))?.AllMembers ?? []
+            let runtime = types.GetValueOrDefault(member.Type.TrimEnd('?'))?.Runtime
+            where runtime is not null
+            select (member.Key, StoredNameOf(runtime)),
+        ];
+    }
+
     private Type? ResolveOrGiveUp(string name)
     {
         try
@@ -258,7 +314,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
 
     private string? Store(Type type, object value) => StoredOf(type, value)?.Text;
 
-    private StoredValue? StoredOf(Type type, object value)
+    protected StoredValue? StoredOf(Type type, object value)
     {
         try
         {

@@ -126,6 +126,18 @@ internal sealed class ForeignMembers
             }
         }
 
+        // No layout says which parts of a collection in a member of the type object are keys, so it must be unchanged.
+        if (pair.For(from).Written.Form is TypeLayout.Any && from.Content == to.Content)
+        {
+            foreach (var (one, other) in from.Parts!.Count == parts.Count ? from.Parts.Zip(parts) : [])
+            {
+                if (_holders.Contains(one))
+                {
+                    Copy(one, other, pair.For(from), isSame: false);
+                }
+            }
+        }
+
         foreach (var member in pair.For(from).Members.Where(static one => one.Type is not null))
         {
             var key = member.Written.Key;

@@ -63,15 +63,22 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
         {
             Members =
             [
-                new(
-                    "",
-                    StoredValue.Keys,
-                    key.IsEnum ? Use(key, "by name", static one => EnumOf(one, static named => $"{named}")) : Use(key)
-                ),
+                new("", StoredValue.Keys, key.IsEnum ? Use(key, "by name", one => EnumOf(one, KeyOf)) : Use(key)),
                 Part(StoredValue.Values, value),
             ],
             Faults = OwnMembersOf(type),
         };
+
+    /// <summary>The name of a collection whose elements, or values, are stored in another way than elsewhere.</summary>
+    protected string UseWithElements(Type collection, string variant, string element) =>
+        Use(collection, variant, one =>
+            Describe(one) is var layout && layout.Members is [.. var keys, var values]
+                ? layout with
+                {
+                    Members = [.. keys, values with { Type = element }],
+                }
+                : layout
+        );
 
     private static Type Nested(Type element, int depth) =>
         depth == 0 ? element : Nested(element.MakeArrayType(), depth - 1);
@@ -79,6 +86,15 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
     private static bool IsSet(Type type, Type element) =>
         type.IsAssignableTo(typeof(ISet<>).MakeGenericType(element))
         || type.IsAssignableTo(typeof(IReadOnlySet<>).MakeGenericType(element));
+
+    // An attribute or a converter may give the value another name.
+    private string KeyOf(object value)
+    {
+        var type = typeof(Dictionary<,>).MakeGenericType(value.GetType(), typeof(int));
+        var map = (System.Collections.IDictionary)Activator.CreateInstance(type)!;
+        map[value] = 1;
+        return StoredOf(type, map)?.Parts is [var only] ? only.Key : $"{value}";
+    }
 
     private string[] OwnMembersOf(Type collection) =>
         [

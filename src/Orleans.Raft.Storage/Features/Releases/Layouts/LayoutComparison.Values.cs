@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json.Serialization;
 
 namespace Orleans.Raft.Storage.Releases;
 
@@ -18,7 +19,28 @@ internal sealed partial class LayoutComparison
     private static readonly string Decimal = $"{typeof(decimal)}";
 
     private static bool IsNumber(string type) =>
-        Signed.Contains(type) || Unsigned.Contains(type) || Floating.Contains(type) || type == Decimal;
+        Bare(type) is var bare
+        && (Signed.Contains(bare) || Unsigned.Contains(bare) || Floating.Contains(bare) || bare == Decimal);
+
+    // Without what a setting adds, as in "System.Int32 with WriteAsString".
+    private static string Bare(string type) => type.Split(" with ")[0];
+
+    // Another format reads the same text as another time, and writes that text again.
+    private static string? FormatOf(string type) => type.Split(" as ", 2).ElementAtOrDefault(1);
+
+    // Whether one setting of System.Text.Json writes numbers as strings that another does not read.
+    private static bool RejectsStrings(string from, string to) =>
+        !Has(to, JsonNumberHandling.AllowReadingFromString)
+        && (
+            Has(from, JsonNumberHandling.WriteAsString)
+            || (
+                Has(from, JsonNumberHandling.AllowNamedFloatingPointLiterals)
+                && !Has(to, JsonNumberHandling.AllowNamedFloatingPointLiterals)
+            )
+        );
+
+    private static bool Has(string type, JsonNumberHandling handling) =>
+        type.Contains($"{handling}", StringComparison.Ordinal);
 
     private static int? WideningOf(string from, string to) =>
         new[] { Signed, Unsigned, Floating }.FirstOrDefault(one => one.Contains(from) && one.Contains(to)) is { } types
@@ -27,17 +49,27 @@ internal sealed partial class LayoutComparison
 
     private void CompareValues(TypePair pair, string from, string to, Change retyped)
     {
+        var rejectsStrings = from != to && RejectsStrings(from, to);
+        from = Bare(from);
+        to = Bare(to);
         var widening = WideningOf(from, to);
         var isInteger = Signed.Contains(from) || Unsigned.Contains(from);
         if (from == to || widening > 0 || (!_isBinary && isInteger && to == Decimal))
         {
+            if (rejectsStrings)
+            {
+                var remedy = "Let it read strings, with JsonNumberHandling.AllowReadingFromString.";
+                Add(pair.Changes, retyped with { Remedy = remedy, Evidence = Evidence.Reading, IsOfNewValues = true });
+            }
+
             return;
         }
 
         // JSON shows a value as it is, so the same text is the same value. The same bits need not be.
         Add(
             pair.Changes,
-            !_isBinary ? retyped with { Evidence = Evidence.Rewriting, IsOfNewValues = true }
+            !_isBinary && FormatOf(from) is { } format && format != FormatOf(to) ? retyped
+                : !_isBinary ? retyped with { Evidence = Evidence.Rewriting, IsOfNewValues = true }
                 : widening < 0 && isInteger ? retyped with { Evidence = Evidence.Reading, IsOfNewValues = true }
                 : (Floating.Contains(from) && (widening < 0 || to == Decimal))
                 || (from == Decimal && Floating.Contains(to))

@@ -84,10 +84,11 @@ internal sealed partial class LayoutComparison
 
     /// <summary>The changes in the classes that are the type arguments or the elements of a stored subclass.</summary>
     /// <remarks>
-    /// A binary payload does not show where their values are, so each change counts for the whole value.
+    /// Their values are found only while this release knows their names. So with the binary serializer each change
+    /// counts for the whole value. One that only some values suffer from counts if the state can't be read.
     /// </remarks>
     public Change[] InArgumentsOf(string stored) =>
-        !_isBinary || !stored.Contains('[', StringComparison.Ordinal) ? [] : _inArguments.GetOrAdd(stored, _ =>
+        !stored.Contains('[', StringComparison.Ordinal) ? [] : _inArguments.GetOrAdd(stored, _ =>
             {
                 var names = stored
                     .Split('[', ']', ',')
@@ -98,10 +99,10 @@ internal sealed partial class LayoutComparison
                     .. from subclass in _pairs.Values.SelectMany(static one => one.Subclasses).Distinct()
                     where names.Contains(subclass.Key.Split(',')[0])
                     from change in subclass.Value.Reached()
-                    where !change.IsOfNewValues || change.Evidence is Evidence.Reading
                     select change with
                     {
                         Concerns = static _ => true,
+                        Evidence = _isBinary && !change.IsOfNewValues ? change.Evidence : Evidence.Reading,
                     },
                 ];
             });
@@ -188,6 +189,7 @@ internal sealed partial class LayoutComparison
             );
         }
 
+        CompareReferences(pair, reading, place);
         if (written.Form is TypeLayout.Enum && reading.Form is TypeLayout.Enum)
         {
             CompareEnums(pair, from, reading);
@@ -196,7 +198,17 @@ internal sealed partial class LayoutComparison
         var retyped = new Change(place, $"was a {from}, and is a {to}", KeepType);
         switch (written.Form, reading.Form)
         {
-            case (TypeLayout.Enum, TypeLayout.Enum) when written.Number is null || reading.Number is null:
+            case (TypeLayout.Enum, TypeLayout.Enum) when written.Number is null:
+                break;
+            case (TypeLayout.Enum, TypeLayout.Enum) when reading.Number is null:
+                Add(
+                    pair.Changes,
+                    new(place, "was stored as a number, which its converter may reject", "Let it read numbers too.")
+                    {
+                        Evidence = Evidence.Reading,
+                        IsOfNewValues = true,
+                    }
+                );
                 break;
             case (TypeLayout.Value or TypeLayout.Enum, TypeLayout.Value or TypeLayout.Enum):
                 CompareValues(pair, written.Number ?? from, reading.Number ?? to, retyped);
@@ -221,6 +233,30 @@ internal sealed partial class LayoutComparison
             default:
                 Add(pair.Changes, retyped with { Evidence = _isBinary ? Evidence.Value : Evidence.Rewriting });
                 break;
+        }
+    }
+
+    // Without the setting, a reference reads as an empty object, and a list with an id can't be read.
+    private void CompareReferences(TypePair pair, TypeLayout reading, string place)
+    {
+        if (pair.Written.HasReferences && !reading.HasReferences)
+        {
+            var change = new Change(place, "was stored with references to shared objects", "Keep the ReferenceHandler.")
+            {
+                IsOfNewValues = true,
+            };
+            Add(
+                pair.Changes,
+                pair.Written.Form is TypeLayout.Object
+                    ? change with
+                    {
+                        Concerns = static value => value?.IsShared is true,
+                    }
+                    : change with
+                    {
+                        Evidence = pair.Written.Form is TypeLayout.Map ? Evidence.Rewriting : Evidence.Reading,
+                    }
+            );
         }
     }
 
@@ -356,7 +392,7 @@ internal sealed partial class LayoutComparison
                     );
                 }
                 else if (
-                    name is not (null or "")
+                    name is not null
                     && pair.Written.HasNamedKeys
                     && added.Find(one => AreAlike(written, one)) is { } renamed
                 )

@@ -1,5 +1,6 @@
 using System.Reflection;
 using Newtonsoft.Json;
+using Newtonsoft.Json.Converters;
 using Newtonsoft.Json.Linq;
 using Newtonsoft.Json.Serialization;
 using Orleans.Raft.Storage.States;
@@ -12,6 +13,8 @@ namespace Orleans.Raft.Storage.Releases;
 internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, JsonSerializer json, StateShapes shapes)
     : JsonContract(serializer, shapes)
 {
+    private static readonly JsonSerializer Usual = new();
+
     /// <inheritdoc/>
     protected override string HowToStore => "Give it a public setter, or [JsonProperty].";
 
@@ -37,6 +40,25 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
         name.LastIndexOf(", ", StringComparison.Ordinal) is var end and >= 0
             ? json.SerializationBinder.BindToType(name[(end + 2)..], name[..end])
             : json.SerializationBinder.BindToType(null, name);
+
+    /// <inheritdoc/>
+    protected override string? VariantOf(Type type)
+    {
+        var converter =
+            IsPlain(type) && !type.IsEnum ? json.Converters.FirstOrDefault(one => one.CanConvert(type)) : null;
+        var format = converter is IsoDateTimeConverter iso ? iso.DateTimeFormat : json.DateFormatString;
+        return converter is not (null or IsoDateTimeConverter)
+            ? converter.GetType().Assembly == typeof(JsonConverter).Assembly
+                ? $"by {converter.GetType().Name}"
+                : null
+            : type != typeof(DateTime) && type != typeof(DateTimeOffset)
+                ? null
+                : format is not null && format != Usual.DateFormatString
+                    ? $"as {format}"
+                    : json.DateTimeZoneHandling != Usual.DateTimeZoneHandling
+                        ? $"in {json.DateTimeZoneHandling}"
+                        : null;
+    }
 
     /// <inheritdoc/>
     protected override TypeLayout Describe(Type type)
@@ -75,13 +97,14 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
         var hasSubclasses = contract is JsonObjectContract && json.TypeNameHandling is not TypeNameHandling.None;
         return layout with
         {
-            StoredName = isNamed ? NameOf(type) : null,
+            StoredName = isNamed ? StoredNameOf(type) : null,
             Subclasses = hasSubclasses
                 ? SubclassesOf(
                     Shapes
                         .SubclassesOf(type)
                         .Concat(Shapes.GenericSubclassesOf(type))
-                        .Select(one => (TypeLayout.WithoutArguments(NameOf(one)), one))
+                        .Concat(Shapes.EnumsIn(type))
+                        .Select(one => (TypeLayout.WithoutArguments(StoredNameOf(one)), one))
                 )
                 : null,
             Faults =
@@ -100,8 +123,9 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
         };
     }
 
-    // Json.NET writes the names of assemblies without their versions and keys.
-    private string NameOf(Type type)
+    /// <inheritdoc/>
+    /// <remarks>Json.NET writes the names of assemblies without their versions and keys.</remarks>
+    protected override string StoredNameOf(Type type)
     {
         json.SerializationBinder.BindToName(type, out var assembly, out var name);
         return string.Join(", ", $"{name}, {assembly}".Split(", ").Select(Stripped).Where(static one => one is not ""))
@@ -117,12 +141,22 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
     {
         try
         {
-            return Resolve(NameOf(type)) is not null;
+            return Resolve(StoredNameOf(type)) is not null;
         }
         catch (JsonSerializationException)
         {
             return false;
         }
+    }
+
+    private string? UseItems(Type type, JsonConverter? converter)
+    {
+        var contract = json.ContractResolver.ResolveContract(type);
+        var element = (contract as JsonArrayContract)?.CollectionItemType
+            ?? (contract as JsonDictionaryContract)?.DictionaryValueType;
+        return element is not null && (converter ?? ((JsonContainerContract)contract).ItemConverter) is { } own
+            ? UseWithElements(type, $"with {own.GetType().Name}", Use(element, own))
+            : null;
     }
 
     private TypeLayout ClassOf(Type type, JsonObjectContract contract)
@@ -159,6 +193,13 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
                 new(member, property.PropertyName!)
                 {
                     Converter = property.Converter,
+                    Variant = UseItems(declared, property.ItemConverter),
+                    RejectsNull = (property.IsRequiredSpecified ? property.Required : contract.ItemRequired) switch
+                    {
+                        Required.Always => true,
+                        Required.DisallowNull => json.NullValueHandling is NullValueHandling.Include,
+                        _ => false,
+                    },
                     OmitsDefault =
                         defaults.HasFlag(DefaultValueHandling.Ignore)
                         || (

@@ -3,9 +3,9 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>Finds the changes by which one stored state is affected.</summary>
-/// <param name="format">Takes the state's payload apart.</param>
+/// <param name="contract">Takes the state's payload apart.</param>
 /// <param name="typed">Reads and writes it with this release's class.</param>
-internal sealed class PayloadCheck(IPayloadFormat format, TypedSerializer typed)
+internal sealed class PayloadCheck(Contract contract, TypedSerializer typed)
 {
     /// <summary>Visits each value of a payload that a comparison knows, with each change that may concern it.</summary>
     public static List<(Change Change, StoredValue? Value)> Walk(
@@ -164,7 +164,7 @@ internal sealed class PayloadCheck(IPayloadFormat format, TypedSerializer typed)
     {
         try
         {
-            return format.Parse(typed.Write(state));
+            return contract.Parse(typed.Write(state));
         }
         catch (Exception)
         {
@@ -177,7 +177,7 @@ internal sealed class PayloadCheck(IPayloadFormat format, TypedSerializer typed)
     {
         try
         {
-            return format.Parse(payload);
+            return contract.Parse(payload);
         }
         catch (Exception)
         {

@@ -129,6 +129,10 @@ internal sealed record TypeLayout(string Form)
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool RejectsOtherKeys { get; init; }
 
+    /// <summary>Whether a setting lets payloads refer to an object that is stored earlier in them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool HasReferences { get; init; }
+
     /// <summary>Whether a key is found whatever its case.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IgnoresCase { get; init; }

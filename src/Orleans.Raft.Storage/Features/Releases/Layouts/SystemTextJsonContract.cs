@@ -53,6 +53,10 @@ internal sealed class SystemTextJsonContract(
         [.. constructor.GetParameters().Select(static one => one.HasDefaultValue ? Type.Missing : null)];
 
     /// <inheritdoc/>
+    protected override string? VariantOf(Type type) =>
+        json.NumberHandling is not JsonNumberHandling.Strict && IsNumber(type) ? $"with {json.NumberHandling}" : null;
+
+    /// <inheritdoc/>
     protected override TypeLayout Describe(Type type)
     {
         if (
@@ -63,13 +67,36 @@ internal sealed class SystemTextJsonContract(
         }
 
         var info = json.GetTypeInfo(type);
-        return info.Kind switch
+        var layout = info.Kind switch
         {
             JsonTypeInfoKind.Enumerable => ListOf(type, info.ElementType!),
             JsonTypeInfoKind.Dictionary => MapOf(type, info.KeyType!, info.ElementType!),
             JsonTypeInfoKind.Object => ClassOf(type, info),
             _ => type == typeof(object) ? new(TypeLayout.Any) : ConvertedOf(type),
         };
+        return layout with
+        {
+            HasReferences =
+                info.Kind is not JsonTypeInfoKind.None
+                && json.ReferenceHandler is { } references
+                && references != ReferenceHandler.IgnoreCycles,
+        };
+    }
+
+    private static bool IsNumber(Type type) =>
+        type != typeof(char) && Array.Exists(type.GetInterfaces(), static one => one.Name == "INumber`1");
+
+    // The handling of a member also holds for the numbers in its collections.
+    private string UseNumbers(Type type, JsonNumberHandling? handling)
+    {
+        var plain = Nullable.GetUnderlyingType(type) ?? type;
+        var info = IsPlain(plain) ? null : json.GetTypeInfo(plain);
+        var own = handling ?? (info?.ElementType is null ? null : info.NumberHandling);
+        return own is null ? Use(type)
+            : IsNumber(plain) ? Use(type, $"with {own}")
+            : info?.ElementType is { } element && IsNumber(Nullable.GetUnderlyingType(element) ?? element)
+                ? UseWithElements(type, $"with {own}", UseNumbers(element, own))
+            : Use(type);
     }
 
     private TypeLayout ClassOf(Type type, JsonTypeInfo info)
@@ -93,6 +120,13 @@ internal sealed class SystemTextJsonContract(
             select new StoredMember(member, property.Name)
             {
                 Converter = property.CustomConverter,
+                Variant = property.CustomConverter is null
+                    ? UseNumbers(property.PropertyType, property.NumberHandling ?? info.NumberHandling)
+                    : null,
+                RejectsNull =
+                    json.RespectNullableAnnotations
+                    && condition is JsonIgnoreCondition.Never
+                    && !(property.AssociatedParameter?.IsNullable ?? property.IsSetNullable),
                 OmitsDefault =
                     condition is JsonIgnoreCondition.WhenWritingDefault
                     || (
@@ -113,6 +147,9 @@ internal sealed class SystemTextJsonContract(
             RejectsOtherKeys =
                 (info.UnmappedMemberHandling ?? json.UnmappedMemberHandling) is JsonUnmappedMemberHandling.Disallow,
             IgnoresCase = json.PropertyNameCaseInsensitive,
+            StoredName = info
+                .PolymorphismOptions?.DerivedTypes.FirstOrDefault(one => one.DerivedType == type)
+                .TypeDiscriminator?.ToString(),
             Subclasses = SubclassesOf(
                 from one in info.PolymorphismOptions?.DerivedTypes ?? []
                 where one.TypeDiscriminator is not null && one.DerivedType != type

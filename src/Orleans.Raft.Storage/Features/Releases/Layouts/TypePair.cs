@@ -19,7 +19,7 @@ internal sealed class TypePair(TypeLayout written)
         (
             written.Discriminator is { } key
                 ? value.Get(key).FirstOrDefault()?.Text
-                : value.TypeName ?? value.Resolved.TypeName
+                : value.TypeName ?? value.Resolved.TypeName ?? value.ImpliedName
         )
             is { } name
             ? Subclasses.GetValueOrDefault(name)

@@ -39,6 +39,9 @@ internal sealed class StoredValue(string key)
     /// <summary>The name of its class, if that is stored.</summary>
     public string? TypeName { get; set; }
 
+    /// <summary>The name of its class, if only the type arguments in the name of an owner show it.</summary>
+    public string? ImpliedName { get; set; }
+
     /// <summary>A scalar, as a text that is the same for the same stored value.</summary>
     public string? Text { get; set; }
 
