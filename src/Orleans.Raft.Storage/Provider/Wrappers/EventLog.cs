@@ -159,7 +159,9 @@ internal sealed class EventLog<TView, TEvent>(ILogViewAdaptor<TView, TEvent> inn
         _refusal.TrySetResult(refusal);
         _held.Clear();
         EventLogInternals<TView, TEvent>.DropEvents!.Invoke(inner, []);
-        activation.Deactivate(new(DeactivationReasonCode.ApplicationError, refusal, refusal.Message));
+
+        // With an exception in the reason, Orleans would throw it at the waiting calls instead of forwarding them.
+        activation.Deactivate(new(DeactivationReasonCode.ApplicationError, refusal.Message));
     }
 
     private void OnRaising()

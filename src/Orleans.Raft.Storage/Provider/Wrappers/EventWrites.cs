@@ -118,7 +118,7 @@ internal sealed class EventWrites(IGrainContext activation, string clusterId, Pr
                 "Other activations have written this state so often that it no longer shows whether a write "
                     + "of this one was stored."
             );
-            activation.Deactivate(new(DeactivationReasonCode.ApplicationError, unknown, unknown.Message));
+            activation.Deactivate(new(DeactivationReasonCode.ApplicationError, unknown.Message));
             throw unknown;
         }
 
