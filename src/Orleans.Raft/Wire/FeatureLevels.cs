@@ -74,7 +74,9 @@ internal static class FeatureLevels
     /// <summary>Groups of grain states record their changes for the feed that consumers pull.</summary>
     public const int Feeds = 17;
 
-    /// <summary>Silos carry out the erasures in the catalog, and queues erase the events of an entry.</summary>
+    /// <summary>
+    /// Silos carry out the erasures in the catalog, queues erase the events of an entry, and journals blank bytes.
+    /// </summary>
     public const int Erasures = 17;
 
     /// <summary>The control group takes <see cref="CatalogStep.RaiseLevel"/>, at any level of its catalog.</summary>
@@ -85,6 +87,9 @@ internal static class FeatureLevels
 
     /// <summary>Groups of grain states keep reservations for unique indexes, and writes have part 132.</summary>
     public const int UniqueIndexes = 17;
+
+    /// <summary>The definition of an index says whether its state is transactional.</summary>
+    public const int TransactionalIndexes = 17;
 
     /// <summary>The highest that these binaries know.</summary>
     public const int Known = SecuredPorts;

@@ -52,6 +52,7 @@ internal static class IndexRegistration
             )
             {
                 Monitor = IsOfCluster(provider) ? Get<IndexMonitor>(provider) : null,
+                ClassOf = DeclaredIndexes.ClassesOf(provider),
                 Shortcut = Get<IIndexShortcut>(provider),
                 CheckSelectors = IsOfCluster(provider) ? Get<Releases.SelectorCheck>(provider).AdmitAsync : null,
                 Builder = HasBuilder(provider, name) ? Get<IndexBuilder>(provider) : null,

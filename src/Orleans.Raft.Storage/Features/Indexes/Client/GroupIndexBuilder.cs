@@ -1,5 +1,6 @@
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Indexes;
 
@@ -23,9 +24,9 @@ internal enum IndexBuilderRole
 internal readonly record struct IndexBuilderStep(IndexPage Page, bool HasMore = false, RaftException? Failure = null);
 
 /// <summary>
-/// This silo's work on one index in one group. The leader's silo does what it finds at once. Any other silo steps in when
-/// the work has not moved for a while, which has a random length so that one silo is first. Nothing depends on that
-/// choice: the group checks each command (<see cref="IndexBuild"/>), and keeps all progress.
+/// This silo's work on one index in one group. The leader's silo does what it finds at once. Any other silo steps in
+/// when the work has not moved for a while, which has a random length so that one silo is first. Nothing depends on
+/// that choice: the group checks each command (<see cref="IndexBuild"/>), and keeps all progress.
 /// </summary>
 internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes, LocalIndex index, IRaftGroup group)
 {
@@ -39,8 +40,8 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
     // While silos without the index write, there is new work just after each end.
     private static readonly TimeSpan StaysInCharge = TimeSpan.FromSeconds(3);
 
-    // Failed states are tried again at the start of each process, and then after these pauses. A serializer may fail for
-    // a moment, and queries fail until the retry. So each new failure begins the series anew.
+    // Failed states are tried again at the start of each process, and then after these pauses. A serializer may fail
+    // for a moment, and queries fail until the retry. So each new failure begins the series anew.
     private static readonly Backoff Retries = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(2));
 
     private static readonly KeyRange Waiting = IndexRowKeys.Between(IndexKeyKind.Waiting, IndexKeyKind.Waiting);
@@ -68,6 +69,10 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
     public bool IsWorking => _working is not null;
 
     private bool IsRetryDue => _nextRetry is not { HasPassed: false };
+
+    private bool IsTransactional =>
+        index.Declared.Wrapper is { IsTransactional: true }
+        && groups.FeatureLevel >= FeatureLevels.TransactionalIndexes;
 
     /// <summary>Looks for work, without waking the group.</summary>
     /// <param name="peek">Reads from a replica, which may lag.</param>
@@ -160,11 +165,14 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
 
     // Two deployments may name the columns differently, so each process sends its names only once.
     private bool NeedsDefinition(StoredIndex? stored) =>
-        stored is null || (!_hasDefined && !stored.Columns.Span.SequenceEqual(index.Stored.Columns.Span));
+        stored is null
+        || (IsTransactional && !stored.IsTransactional)
+        || (!_hasDefined && !stored.Columns.Span.SequenceEqual(index.Stored.Columns.Span));
 
     private async Task<IndexBuilderStep> DefineAsync(CancellationToken stopping)
     {
-        var page = await ProposeAsync(new(IndexCommandKind.Define, index.Id, index.Stored.Encode()), stopping);
+        var definition = index.Stored with { IsTransactional = IsTransactional };
+        var page = await ProposeAsync(new(IndexCommandKind.Define, index.Id, definition.Encode()), stopping);
         _hasDefined = true;
         return new IndexBuilderStep(page);
     }

@@ -160,6 +160,7 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
             .. (await ReadDefinitionsAsync(cancellationToken))
                 .SelectMany(static answer => answer.Page.Indexes)
                 .Where(index => index.Name == name && index.Version == version)
+                .OrderByDescending(static index => index.IsTransactional)
                 .DistinctBy(static index => index.Id),
         ];
     }

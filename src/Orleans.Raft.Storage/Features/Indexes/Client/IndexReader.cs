@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
@@ -36,6 +37,9 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
 
     /// <inheritdoc cref="IndexScan.Builder"/>
     public IndexBuilder? Builder { get; init; }
+
+    /// <inheritdoc cref="DeclaredIndexes.ClassesOf"/>
+    public Func<string, Type?>? ClassOf { get; init; }
 
     /// <summary>Null if each query asks all groups.</summary>
     public IIndexShortcut? Shortcut { get; init; }
@@ -270,6 +274,10 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         return await groups.FindAsync(query.Index, query.Version, cancellationToken) switch
         {
             [] => throw groups.NoSuchIndex(query.Index, query.Version),
+            [var only] when IsTransactional(only) => throw new ArgumentException(
+                $"Index '{query.Index}' is on a transactional state, and this silo has no selector to tell the "
+                    + "committed values from the prepared ones. Ask a silo that declares the index."
+            ),
             [var only] => (only, default(LocalIndex)),
             _ => throw new ArgumentException(
                 $"Index '{query.Index}' (version {query.Version}) has different columns in different "
@@ -278,6 +286,15 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             ),
         };
     }
+
+    // Until an upgrade is finished, only the grain's class tells (docs/safety/transactions.md#prepared-entries).
+    private bool IsTransactional(StoredIndex index) =>
+        index.IsTransactional
+        || (
+            RecordKey.TryParse(index.States, out var grain, out var name)
+            && ClassOf?.Invoke($"{grain.Type}") is { } grainClass
+            && DeclaredStates.KindOf(grainClass, name, groups.Provider) is StateKind.Transactional
+        );
 
     private async Task<T> WhenReadyAsync<T>(
         StoredIndex index,

@@ -4,22 +4,27 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Indexes;
 
-/// <summary>Applies the commands that build and remove a group's indexes (docs/safety/indexes.md#index-builds).</summary>
+/// <summary>
+/// Applies the commands that build and remove a group's indexes (docs/safety/indexes.md#index-builds).
+/// </summary>
 /// <remarks>
 /// <para>
 /// A build first deletes any entries that are left, and then walks through the states in the order of their keys. A
-/// builder reads the states at the cursor, computes their index keys, and sends them with the versions that it has read.
+/// builder reads the states at the cursor, computes their index keys, and sends them with the versions that it has
+/// read.
 /// </para>
 /// <para>
 /// The group does not trust that the command is complete or recent. It scans the same range itself, and takes index
-/// keys only for the version that it has. Any other state in the range becomes pending. So builders may overlap, stop anywhere,
-/// and read from a replica that lags. No command here changes a state's version.
+/// keys only for the version that it has. Any other state in the range becomes pending. So builders may overlap, stop
+/// anywhere, and read from a replica that lags. No command here changes a state's version.
 /// </para>
 /// </remarks>
 internal sealed class IndexBuild(StoredGroupConstants storedConstants, IRowLayout layout, IndexRows indexes)
     : IMessageHandler
 {
-    /// <summary>The most states that one command walks through. Replicas must agree on it, so it must never change.</summary>
+    /// <summary>
+    /// The most states that one command walks through. Replicas must agree on it, so it must never change.
+    /// </summary>
     public static int MaxWalked => Platform.Current.Limit(512);
 
     // The most entries that one command clears, which must never change either.
@@ -59,7 +64,11 @@ internal sealed class IndexBuild(StoredGroupConstants storedConstants, IRowLayou
                 return new IndexPage(IndexReadResult.Malformed);
             }
 
-            index = (index ?? defined.Begin(IndexStage.Clearing, owned)) with { Columns = defined.Columns };
+            index = (index ?? defined.Begin(IndexStage.Clearing, owned)) with
+            {
+                Columns = defined.Columns,
+                IsTransactional = defined.IsTransactional || index is { IsTransactional: true },
+            };
             indexes.Store(rows, index);
         }
 
@@ -217,7 +226,8 @@ internal sealed class IndexBuild(StoredGroupConstants storedConstants, IRowLayou
     private static ReadOnlySpan<byte> FirstOf(IndexKeyList indexKeys) =>
         indexKeys.GetEnumerator() is var all && all.MoveNext() ? all.Current.Span : [];
 
-    // The record may list index keys from before the index was cleared, so all entries are added, and not only new ones.
+    // The record may list index keys from before the index was cleared, so all entries are added, and not only new
+    // ones.
     private void Index(IScannedRows rows, StoredIndex index, StateRow row, ushort slot, IndexKeyList indexKeys)
     {
         var record = RecordRow.Decode(row.Value);

@@ -12,7 +12,9 @@ internal enum IndexStage : byte
     /// <summary>Entries of an earlier build are being deleted. Writes ignore the index.</summary>
     Clearing = 1,
 
-    /// <summary>Writes keep their entries up to date, and a builder walks through the states that were there before.</summary>
+    /// <summary>
+    /// Writes keep their entries up to date, and a builder walks through the states that were there before.
+    /// </summary>
     Building = 2,
 
     /// <summary>Each state has its entries, or is pending.</summary>
@@ -24,7 +26,7 @@ internal enum IndexStage : byte
 
 /// <summary>
 /// The definition of an index in one group, with the progress of its build. Format 1, little-endian: format byte, flags
-/// byte (bit 0 of write time, bit 1 resolved), stage byte, version (4), covered slots (2 + 2),
+/// byte (bit 0 of write time, bit 1 resolved, bit 2 transactional), stage byte, version (4), covered slots (2 + 2),
 /// states walked (8), then states, name, shape, columns and cursor (4 + n each). Format 2 appends its
 /// <see cref="UniqueProgress"/> (4 + n).
 /// </summary>
@@ -41,15 +43,21 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     private const byte FormatWithProgress = 2;
     private const byte WriteTimeFlag = 1;
     private const byte ResolvedFlag = 2;
+    private const byte TransactionalFlag = 4;
 
     /// <summary>
-    /// Identifies the index in keys and commands. It is a hash, so that all groups agree on it without asking each other,
-    /// and so that index keys of different shapes never meet in one index.
+    /// Identifies the index in keys and commands. It is a hash, so that all groups agree on it without asking each
+    /// other, and so that index keys of different shapes never meet in one index.
     /// </summary>
     public ulong Id { get; } = IdOf(States, Name, Version, Shape);
 
-    /// <summary>Whether its index key is the time of a write, so that a builder's index key replaces only a later one.</summary>
+    /// <summary>
+    /// Whether its index key is the time of a write, so that a builder's index key replaces only a later one.
+    /// </summary>
     public bool IsOfWriteTime { get; init; }
+
+    /// <summary>Whether it also has the entries of prepared values. Only the groups' definitions tell that.</summary>
+    public bool IsTransactional { get; init; }
 
     /// <summary>Its columns with their names, for operators. Those may change without a new build.</summary>
     public ReadOnlyMemory<byte> Columns { get; init; }
@@ -66,8 +74,8 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     public long Walked { get; init; }
 
     /// <summary>
-    /// Whether the group is known to have no pending state. Queries then skip that range of keys, which may be full of deleted
-    /// rows.
+    /// Whether the group is known to have no pending state. Queries then skip that range of keys, which may be full of
+    /// deleted rows.
     /// </summary>
     public bool IsResolved { get; init; }
 
@@ -97,6 +105,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
         var index = new StoredIndex(states, name, version, reader.Bytes().ToArray())
         {
             IsOfWriteTime = (flags & WriteTimeFlag) != 0,
+            IsTransactional = (flags & TransactionalFlag) != 0,
             Columns = reader.Bytes().ToArray(),
             Stage = stage,
             Cursor = reader.Bytes().ToArray(),
@@ -177,7 +186,8 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
         var name = Encoding.UTF8.GetBytes(Name);
         var writer = new ByteWriter();
         writer.Byte(Unique is null ? Format : FormatWithProgress);
-        writer.Byte((byte)((IsOfWriteTime ? WriteTimeFlag : 0) | (IsResolved ? ResolvedFlag : 0)));
+        var flags = (IsOfWriteTime ? WriteTimeFlag : 0) | (IsResolved ? ResolvedFlag : 0);
+        writer.Byte((byte)(flags | (IsTransactional ? TransactionalFlag : 0)));
         writer.Byte((byte)Stage);
         writer.Int32(Version);
         writer.UInt16(Covered.First);
