@@ -1,8 +1,12 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
+using Orleans.Storage;
 using Orleans.Transactions;
 
 namespace Orleans.Raft.Storage.Transactions;
@@ -20,13 +24,33 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
     private static readonly TimeSpan Age = TimeSpan.FromSeconds(5);
 
     private readonly IServiceProvider _services = services;
+    private readonly ConcurrentDictionary<string, bool> _needsWalk = new();
 
     protected override bool OnStart() => _services.GetService<IClock>() is not null;
 
-    protected override bool Covers(RaftGroupId group) => IndexesOf(group).Any();
+    protected override bool Covers(RaftGroupId group) => IndexesOf(group).Any() || NeedsWalk(group);
 
     protected override GroupTask[] CreateTasks(LocalReplica replica) =>
-        [.. IndexesOf(replica.Group).Select(index => new Sweep(replica, index, _services))];
+        [
+            .. IndexesOf(replica.Group).Select(index => new Sweep(replica, index, _services)),
+            .. NeedsWalk(replica.Group) ? [new Walk(replica, _services, Host.Time)] : Array.Empty<Walk>(),
+        ];
+
+    private static bool IsOld(ReadOnlySpan<byte> indexKey, IServiceProvider services)
+    {
+        var now = new DateTimeOffset(services.GetRequiredService<IClock>().UtcNow().Ticks, TimeSpan.Zero);
+        return (now - IndexKey.ToInstant(indexKey)).Duration() > Age;
+    }
+
+    // A provider that declares a move is no IStateOperations, and publishes no events of transactions.
+    private bool NeedsWalk(RaftGroupId group) =>
+        _needsWalk.GetOrAdd(
+            group.Name,
+            static (name, services) =>
+                UnsettledIndex.IsLacking(name, services)
+                && services.GetKeyedService<IGrainStorage>(name) is IStateOperations,
+            _services
+        );
 
     private IEnumerable<LocalIndex> IndexesOf(RaftGroupId group) =>
         (_services.GetKeyedService<LocalIndexes>(group.Name)?.All ?? []).Where(static index =>
@@ -53,15 +77,88 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
 
             // A grain that fails does not hide those behind it. Nor does a wrong clock hide any.
             _cursor = page.Next.ToArray();
-            var now = new DateTimeOffset(services.GetRequiredService<IClock>().UtcNow().Ticks, TimeSpan.Zero);
             var settler = services.GetRequiredService<ITransactionSettler>();
             await Task.WhenAll(
                 from entry in page.Records
-                where (now - IndexKey.ToInstant(entry.Position.Span[1..])).Duration() > Age
+                where IsOld(entry.Position.Span[1..], services)
                 let grain = IndexGroups.GrainOf(index.Stored, IndexRowKeys.GrainKeyOf(entry.Position).Span)
                 select settler.SettleAsync(new(grain, index.Declared.StateName), cancellationToken)
             );
             return new(HasMore: !_cursor.IsEmpty);
+        }
+    }
+
+    // Reads the states of the generic classes that lack an index, and jumps over all other kinds of states.
+    private sealed class Walk(LocalReplica replica, IServiceProvider services, TimeProvider time) : GroupTask(replica)
+    {
+        private const int PageBytes = 64 << 10;
+        private const int ProbeBytes = 1 << 10;
+
+        private readonly GrainKeys _keys = new(services);
+        private readonly StateRecords _records = new(
+            services.GetRequiredKeyedService<GroupRouter>(replica.Group.Name),
+            services.GetRequiredKeyedService<StateSerializers>(replica.Group.Name)
+        );
+        private readonly Dictionary<(GrainType, string), DeclaredIndex?> _kinds = [];
+        private ReadOnlyMemory<byte> _cursor;
+        private long _began;
+        private Deadline? _next;
+
+        public override bool IsDue => _next is not { HasPassed: false };
+
+        private string Provider => Replica.Group.Name;
+
+        public override async Task<StepResult> StepAsync(CancellationToken cancellationToken)
+        {
+            _began = _cursor.IsEmpty ? time.GetTimestamp() : _began;
+            var query = GrainQuery.List(_cursor, IndexOf(_cursor.Span) is null ? ProbeBytes : PageBytes);
+            var bytes = await Replica.QueryAsync(query.Encode(), cancellationToken);
+            _ = SplitCodec.TryUnlabel(ref bytes, out _);
+            var page = GrainPage.Decode(Replica.Group, bytes);
+            _cursor =
+                page.IsLast ? default
+                : IndexOf(page.End.Span) is null ? StateRange.AfterKindOf(page.End.Span)
+                : page.End.ToArray();
+            _next = page.IsLast
+                ? Deadline.After(WorkPause.After(time.GetElapsedTime(_began), Age / 2, TimeSpan.FromHours(1)), time)
+                : null;
+            await Task.WhenAll(page.Records.Select(item => SettleAsync(item, cancellationToken)));
+            return new(HasMore: !page.IsLast, Weight: 1);
+        }
+
+        private async Task SettleAsync(KeyedRecord item, CancellationToken cancellationToken)
+        {
+            if (IndexOf(item.Key.Span) is not { } index)
+            {
+                return;
+            }
+
+            var record = (
+                await _records.ToRecordAsync(Replica.Group, item, RaftReadOptions.Linearizable, cancellationToken)
+            )!;
+            if (index.IndexKeysOf(record) is [var since] && IsOld(since, services))
+            {
+                await services
+                    .GetRequiredService<ITransactionSettler>()
+                    .SettleAsync(new(record.GrainId, record.StateName), cancellationToken);
+            }
+        }
+
+        private DeclaredIndex? IndexOf(ReadOnlySpan<byte> key)
+        {
+            if (!RecordKey.TryParse(key, out var grain, out var name))
+            {
+                return null;
+            }
+
+            return _kinds.TryGetValue((grain.Type, name), out var known)
+                ? known
+                : _kinds[(grain.Type, name)] = UnsettledIndex.LackingFor(
+                    Provider,
+                    _keys.ClassOf($"{grain.Type}"),
+                    grain.Type,
+                    name
+                );
         }
     }
 }

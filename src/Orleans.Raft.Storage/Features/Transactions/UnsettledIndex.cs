@@ -51,25 +51,39 @@ internal static class UnsettledIndex
                 index.Wrapper is { IsTransactional: true } && (index.Lifetime is not null || index.Declaration.IsUnique)
             select (index.GrainType, index.Declaration.Target);
         var publishing =
-            from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
+            from grain in ClassesOf(services)
             where !grain.ContainsGenericParameters
-            from parameter in DeclaredStates.ParametersOf(grain)
-            let outbox = parameter.GetCustomAttribute<RaftOutboxAttribute>()
-            where outbox is not null
-            from state in DeclaredStates.StatesOf(grain)
-            where state.IsTransactional && state.Provider == provider && state.Name == outbox.StateName
+            from state in PublishingStatesOf(grain, provider)
             let type = DeclaredIndexes.TypeOf(grain, services)
             select (GrainType: type, Target: new IndexedState(grain, type, state.Name, state.Type));
         return indexed
             .Concat(publishing)
             .DistinctBy(static one => (one.GrainType, one.Target.StateName))
-            .Select(static one =>
-                (RaftIndex)
-                    Activator.CreateInstance(
-                        typeof(UnsettledIndex<>).MakeGenericType(one.Target.StateType),
-                        one.Target,
-                        one.GrainType
-                    )!
-            );
+            .Select(static one => Create(one.Target, one.GrainType));
     }
+
+    /// <summary>Whether a generic class has such an outbox. A silo can't know all its grain types in advance.</summary>
+    public static bool IsLacking(string provider, IServiceProvider services) =>
+        ClassesOf(services).Any(grain => grain.ContainsGenericParameters && PublishingStatesOf(grain, provider).Any());
+
+    /// <summary>The index that a state of a generic class would need; null if it needs none.</summary>
+    public static DeclaredIndex? LackingFor(string provider, Type? grain, GrainType type, string stateName) =>
+        grain is { IsConstructedGenericType: true }
+        && PublishingStatesOf(grain, provider).FirstOrDefault(one => one.Name == stateName) is { } state
+            ? new(Create(new(grain, type, stateName, state.Type), type), type)
+            : null;
+
+    private static IEnumerable<Type> ClassesOf(IServiceProvider services) =>
+        services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? [];
+
+    private static IEnumerable<DeclaredStates.Shown> PublishingStatesOf(Type grain, string provider) =>
+        from parameter in DeclaredStates.ParametersOf(grain)
+        let outbox = parameter.GetCustomAttribute<RaftOutboxAttribute>()
+        where outbox is not null
+        from state in DeclaredStates.StatesOf(grain)
+        where state.IsTransactional && state.Provider == provider && state.Name == outbox.StateName
+        select state;
+
+    private static RaftIndex Create(IndexedState target, GrainType type) =>
+        (RaftIndex)Activator.CreateInstance(typeof(UnsettledIndex<>).MakeGenericType(target.StateType), target, type)!;
 }

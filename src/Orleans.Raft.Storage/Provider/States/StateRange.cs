@@ -34,6 +34,12 @@ internal sealed class StateRange(GrainType? type, ReadOnlyMemory<byte> keyPrefix
             [.. var rest, var last] => [.. rest, (byte)(last - 1), byte.MaxValue],
         };
 
+    /// <summary>A key after which the next kind begins. It is never lower than the given one.</summary>
+    public static byte[] AfterKindOf(ReadOnlySpan<byte> key) =>
+        RecordKey.GrainKeyOf(key) is var grainKey && grainKey is [byte.MaxValue, ..]
+            ? key.ToArray()
+            : [.. key[..^grainKey.Length], byte.MaxValue];
+
     public bool Contains(ReadOnlySpan<byte> key) =>
         key.StartsWith(_type) && (keyPrefix.IsEmpty || RecordKey.GrainKeyOf(key).StartsWith(keyPrefix.Span));
 
