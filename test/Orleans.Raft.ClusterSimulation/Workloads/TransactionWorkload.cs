@@ -154,21 +154,14 @@ internal sealed class TransactionWorkload(SimCluster cluster, Load load) : IWork
         var outcome = Outcome.Unknown;
         await states.CallAsync(manager.Name, $"commit {id:N}", async state =>
         {
-            try
-            {
-                var status = await state.ManageAsync(
-                    id,
-                    info.Participants[manager],
-                    info.TimeStamp,
-                    [.. written.Select(SimParticipants.IdOf)],
-                    info.Participants.Count
-                );
-                outcome = status is TransactionalStatus.Ok ? Outcome.Done : Outcome.Failed;
-            }
-            catch (OrleansTransactionAbortedException)
-            {
-                outcome = Outcome.Failed;
-            }
+            var status = await state.ManageAsync(
+                id,
+                info.Participants[manager],
+                info.TimeStamp,
+                [.. written.Select(SimParticipants.IdOf)],
+                info.Participants.Count
+            );
+            outcome = status is TransactionalStatus.Ok ? Outcome.Done : Outcome.Failed;
         });
         return outcome;
     }

@@ -229,14 +229,14 @@ internal sealed partial class Participant<T>
             peers.Cancel(writer, own.Id, own.Time, status);
         }
 
+        // Orleans' agent would report an exception as an unknown outcome.
         if (refusal.Cause is { } cause)
         {
-            answer.SetException(ExceptionOf(own.Id, cause));
+            OnCommitRefused?.Invoke(ExceptionOf(own.Id, cause));
+            status = WriteOutcome.IsPassing(cause) ? TransactionalStatus.BrokenLock : TransactionalStatus.CommitFailure;
         }
-        else
-        {
-            answer.SetResult(status);
-        }
+
+        answer.SetResult(status);
     }
 
     private static OrleansTransactionAbortedException ExceptionOf(Guid id, Exception refusal)

@@ -93,6 +93,9 @@ internal sealed partial class Participant<T>(
     /// <summary>The entries of a value in the state's unique indexes; null if it has no such index.</summary>
     public Func<T, string[]>? UniqueValuesOf { get; init; }
 
+    /// <summary>Is told why a transaction that it manages aborts, if the storage has refused a change.</summary>
+    public Action<OrleansTransactionAbortedException>? OnCommitRefused { get; init; }
+
     /// <summary>Runs a function on the value that a transaction sees.</summary>
     public Task<TResult> ReadAsync<TResult>(TransactionInfo info, Func<T, TResult> read) =>
         AccessAsync(info, isUpdate: false, own => read((own.HasChange ? own.Value : _committed) ?? new()));

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Transactions;
 using Orleans.Transactions.Abstractions;
 
@@ -36,6 +37,12 @@ internal sealed class TransactionEndpoint(Dictionary<string, IParticipant> parti
     public Task SettleAsync(string stateName) =>
         Find(stateName)?.SettleAsync()
         ?? throw new RaftException($"The grain has no transactional state '{stateName}' in a Raft grain storage.");
+
+    /// <inheritdoc/>
+    public Task<Exception?> FindRefusalAsync(string transactionId) =>
+        Task.FromResult<Exception?>(
+            contexts.GrainContext.ActivationServices.GetRequiredService<RecentRefusals>().Find(transactionId)
+        );
 
     /// <inheritdoc/>
     public Task<TransactionalStatus> CommitReadOnly(

@@ -11,6 +11,11 @@ internal interface ISettlingExtension : IGrainExtension
     [AlwaysInterleave]
     [Alias("Settle")]
     Task SettleAsync(string stateName);
+
+    /// <summary>Why the storage has just refused a commit that the grain has managed; null if it has not.</summary>
+    [AlwaysInterleave]
+    [Alias("FindRefusal")]
+    Task<Exception?> FindRefusalAsync(string transactionId);
 }
 
 /// <inheritdoc/>

@@ -25,6 +25,7 @@ internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITra
 
         services.AddSingleton<ITransactionSettler, TransactionSettler>();
         services.AddSingleton<IIncomingGrainCallFilter>(new RefusalFilter());
+        services.AddSingleton<RecentRefusals>().AddSummarizedLog<RecentRefusals>(["GrainType"]);
         services.AddSummarizedLog<GrainPeers>(["GrainType"]);
         services.AddSummarizedLog<TransactionSweeper>([]);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, TransactionSweeper>();
@@ -89,6 +90,8 @@ internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITra
             )
             {
                 IsLeaving = () => GrainCallerResolver.IsDeactivating(activation),
+                OnCommitRefused = refusal =>
+                    services.GetRequiredService<RecentRefusals>().Add(activation.GrainId, refusal),
                 UniqueValuesOf = unique is [] ? null : value => UniqueValuesOf(unique, value),
             };
             TransactionEndpoint.Add(contexts, config.StateName, participant);
