@@ -164,12 +164,12 @@ public sealed class RaftTestCluster : IAsyncDisposable
     /// Deactivates a grain and stores a state for it. Indexes and the change feed see that as any other write.
     /// </summary>
     /// <param name="grain">The grain.</param>
-    /// <param name="state">What it finds when it activates.</param>
+    /// <param name="state">What it finds when it activates. With <c>LogStorage</c>, the <c>List</c> of its
+    /// events.</param>
     /// <param name="stateName">Needed only if the grain has several states of this class.</param>
     /// <param name="provider">Needed only if the grain's class does not declare the state.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="ArgumentException">The grain has no such state, or only its changes are stored, as with
-    /// <c>LogStorage</c> or in a journal.</exception>
+    /// <exception cref="ArgumentException">The grain has no such state, or it is in a journal.</exception>
     public async Task SeedStateAsync<T>(
         IAddressable grain,
         T state,

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.EventSourcing.LogStorage;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Reminders;
@@ -78,8 +79,7 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
         if (
             grainClass is not null
             && !all.Any(static one => one.Type == typeof(T))
-            && DeclaredStates.JournaledBaseOf(grainClass)?.GenericTypeArguments[0] == typeof(T)
-            && StoredClass.Of(DeclaredStates.EventSourcedClassOf(grainClass, Services)) is not null
+            && ContentOf(DeclaredStates.EventSourcedClassOf(grainClass, Services)) == typeof(T)
         )
         {
             all =
@@ -112,17 +112,29 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
         };
         var stored = DeclaredStates.StoredClassOf(grainClass, stateName, provider, Services);
         return Services.GetKeyedService<IGrainStorage>(provider) is { } storage
-            ? (storage, new(grain, stateName), stored == typeof(T) ? null : StoredClass.Of(stored))
+            ? (storage, new(grain, stateName), stored == typeof(T) ? null : WrapperOf(stored))
             : throw new ArgumentException($"The silos have no grain storage '{provider}'.", nameof(provider));
 
         static string Describe(DeclaredStates.Shown one) => $"{one.Type.Name} '{one.Name}' in '{one.Provider}'";
 
         ArgumentException Refuse(StateKind kind) =>
             new(
-                $"The state of {grain} is {kind.Describe()}, and only its changes are stored. "
-                    + "Call the grain instead."
+                $"The state of {grain} is {kind.Describe()}, and is not stored as a {typeof(T).Name}. Call "
+                    + "the grain instead. With LogStorage, you can also use a List of its events."
             );
     }
+
+    private static bool IsLog(Type? stored) =>
+        stored is { IsGenericType: true } && stored.GetGenericTypeDefinition() == typeof(LogStateWithMetaData<>);
+
+    // What a test gives and gets for an event-sourced state: the list of its events, or else its view.
+    private static Type? ContentOf(Type? stored) =>
+        IsLog(stored) ? typeof(List<>).MakeGenericType(stored!.GenericTypeArguments) : stored?.GenericTypeArguments[0];
+
+    private static StoredClass? WrapperOf(Type? stored) =>
+        IsLog(stored)
+            ? (StoredClass?)Activator.CreateInstance(typeof(LogClass<>).MakeGenericType(stored!.GenericTypeArguments))
+            : StoredClass.Of(stored);
 
     /// <summary>Waits until no event is in an outbox, in a queue or with a handler.</summary>
     public Task DrainAsync(CancellationToken cancellationToken) =>
@@ -303,5 +315,14 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
                 }
             })
         );
+    }
+
+    private sealed class LogClass<TEvent> : StoredClass<LogStateWithMetaData<TEvent>>
+        where TEvent : class
+    {
+        public override object? ValueOf(object stored) => ((LogStateWithMetaData<TEvent>)stored).Log;
+
+        protected override LogStateWithMetaData<TEvent> Next(LogStateWithMetaData<TEvent> before, object value) =>
+            new() { Log = (List<TEvent>)value, WriteVector = before.WriteVector };
     }
 }
