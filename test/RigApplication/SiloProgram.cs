@@ -90,6 +90,7 @@ internal static class SiloProgram
             ["backup", var name] => (await Backups().CreateAsync(name)).Name,
             ["restore", var name] => (await Backups().RestoreAsync(name)).Parts.Sum(static part => part.Records),
             ["die-restoring", var name] => await Backups().RestoreAsync(name, progress: new KillingProgress()),
+            ["import", var first, var count] => await TicketGrain.ImportAsync(services, Number(first), Number(count)),
             ["time-writes"] => await store.TimeWritesAsync(),
             ["written", var batch] => store.CountWritten(batch),
             ["stored", var type, var batch, var count, var times] => await store.CountStoredAsync(

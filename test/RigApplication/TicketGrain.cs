@@ -25,6 +25,26 @@ internal sealed class TicketGrain([PersistentState("ticket", WorkStore.Raft)] IP
     public static RaftIndex<WorkState> Open { get; } =
         RaftIndex.For<TicketGrain, WorkState>("ticket").On("open", static ticket => ticket.Times);
 
+    /// <summary>
+    /// Imports tickets of 200 bytes whose index keys have no order, and returns how many were written.
+    /// </summary>
+    public static async Task<long> ImportAsync(IServiceProvider services, int first, int count)
+    {
+        var rows = AsyncEnumerable
+            .Range(first, count)
+            .Select(static number =>
+            {
+                var ticket = new WorkState { Times = Random.Shared.Next(), Bytes = new byte[190] };
+                Random.Shared.NextBytes(ticket.Bytes);
+                return (
+                    GrainId.Create(GrainType.Create("ticket"), GrainIdKeyExtensions.CreateIntegerKey(number)),
+                    ticket
+                );
+            });
+        var catalog = services.GetRequiredKeyedService<IRaftStorageCatalog>(WorkStore.Raft);
+        return (await catalog.ImportAsync("ticket", rows)).Written;
+    }
+
     public async Task OpenAsync()
     {
         state.State.Times = (int)this.GetPrimaryKeyLong();

@@ -42,11 +42,7 @@ internal sealed class StateChangesCommand
         var output = session.Terminal.Output;
         for (string? printed = null; ; printed = cursor)
         {
-            var page = await session.Client.PostAsync(
-                "states/changes",
-                ("provider", session.Get(_provider)),
-                ("cursor", cursor)
-            );
+            var page = await ReadAsync(session, cursor, waits: printed is not null && session.Get(_follow));
             cursor = page.Text("cursor");
             foreach (var line in LinesOf(page).Concat(cursor == printed ? [] : [new() { ["cursor"] = cursor }]))
             {
@@ -63,6 +59,29 @@ internal sealed class StateChangesCommand
                 }
 
                 await Task.Delay(Pause, session.Interrupted);
+            }
+        }
+    }
+
+    // A command that follows the feed outlasts elections and restarts, once its address has proven to be right.
+    private async Task<JsonNode> ReadAsync(Session session, string? cursor, bool waits)
+    {
+        for (string? reported = null; ; await Task.Delay(Pause, session.Interrupted))
+        {
+            try
+            {
+                return await session.Client.QueryAsync(
+                    "states/changes",
+                    ("provider", session.Get(_provider)),
+                    ("cursor", cursor)
+                );
+            }
+            catch (CommandException exception) when (waits && exception.Status is null or > 500)
+            {
+                if (reported != exception.Message)
+                {
+                    session.Note($"Waiting: {reported = exception.Message}");
+                }
             }
         }
     }

@@ -7,13 +7,13 @@ using System.Text.Json.Nodes;
 namespace Orleans.Raft.Tool;
 
 /// <summary>
-/// Calls the HTTP API of a silo. Answers stay JSON, so that <c>--json</c> prints all that a newer silo sends. With several
-/// addresses, it moves on to the next one only if that cannot make a change twice.
+/// Calls the HTTP API of a silo. Answers stay JSON, so that <c>--json</c> prints all that a newer silo sends. With
+/// several addresses, it moves on to the next one only if that cannot make a change twice.
 /// </summary>
 internal sealed class AdminClient : IDisposable
 {
-    // A busy machine may need long to connect. With several addresses, each first gets a short try, so that a silo whose
-    // machine is off does not delay every command.
+    // A busy machine may need long to connect. With several addresses, each first gets a short try, so that a silo
+    // whose machine is off does not delay every command.
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(25);
     private static readonly TimeSpan FirstConnectTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(30);
@@ -84,17 +84,19 @@ internal sealed class AdminClient : IDisposable
 
     /// <summary>Reads a route below <c>api/v1/</c>; arguments that are null are left out.</summary>
     public Task<JsonNode> GetAsync(string route, params (string Name, string? Value)[] arguments) =>
-        SendAsync(HttpMethod.Get, WithQuery(route, arguments), body: null);
+        SendAsync(HttpMethod.Get, WithQuery(route, arguments), body: null, isChange: false);
 
     /// <summary>Requests a change; arguments that are null are left out.</summary>
     public Task<JsonNode> PostAsync(string route, params (string Name, string? Value)[] arguments) =>
-        SendAsync(HttpMethod.Post, route, () =>
-            JsonContent.Create(arguments.Where(one => one.Value is not null).ToDictionary())
-        );
+        SendAsync(HttpMethod.Post, route, BodyOf(arguments), isChange: true);
+
+    /// <summary>Reads a route that takes its arguments in the body. Any silo may get the request.</summary>
+    public Task<JsonNode> QueryAsync(string route, params (string Name, string? Value)[] arguments) =>
+        SendAsync(HttpMethod.Post, route, BodyOf(arguments), isChange: false);
 
     /// <summary>Requests a change whose body is a state.</summary>
     public Task<JsonNode> PostAsync(string route, byte[] body, params (string Name, string? Value)[] arguments) =>
-        SendAsync(HttpMethod.Post, WithQuery(route, arguments), () => new ByteArrayContent(body));
+        SendAsync(HttpMethod.Post, WithQuery(route, arguments), () => new ByteArrayContent(body), isChange: true);
 
     /// <summary>A new client for each of the addresses.</summary>
     public AdminClient[] Split() =>
@@ -121,6 +123,9 @@ internal sealed class AdminClient : IDisposable
         _http.Dispose();
     }
 
+    private static Func<HttpContent> BodyOf((string Name, string? Value)[] arguments) =>
+        () => JsonContent.Create(arguments.Where(one => one.Value is not null).ToDictionary());
+
     private static string WithQuery(string route, (string Name, string? Value)[] arguments)
     {
         var query = arguments
@@ -138,10 +143,9 @@ internal sealed class AdminClient : IDisposable
                 $"'{url}' is not an address such as http://localhost:8080/admin."
             );
 
-    private async Task<JsonNode> SendAsync(HttpMethod method, string route, Func<HttpContent>? body)
+    private async Task<JsonNode> SendAsync(HttpMethod method, string route, Func<HttpContent>? body, bool isChange)
     {
         var failures = new List<string>();
-        var isChange = body is not null;
 
         // From silos that cannot serve a read now. They count only if no other silo does better.
         (JsonNode? Starting, CommandException? Refusal) fallback = default;
@@ -237,17 +241,20 @@ internal sealed class AdminClient : IDisposable
         var cause = exception.GetBaseException();
         var mayHaveArrived = MayHaveArrived(exception);
         var text =
-            $"{console} does not answer: {(exception is HttpRequestException ? cause.Message.TrimEnd('.') : "timed out")}.";
+            $"{console} does not answer: "
+            + $"{(exception is HttpRequestException ? cause.Message.TrimEnd('.') : "timed out")}.";
         return exception switch
         {
             _ when cause is CertificateException => ($"{console} is not trusted: {cause.Message}.", false),
             HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => (
-                $"TLS with {console} failed: {cause.Message.TrimEnd('.')}. The port may speak http, or need --client-cert.",
+                $"TLS with {console} failed: {cause.Message.TrimEnd('.')}. The port may speak http, or need "
+                    + "--client-cert.",
                 false
             ),
             // With TLS 1.3, a server rejects a client's certificate only after the request has been sent.
             HttpRequestException when mayHaveArrived && console.Scheme == "https" => (
-                $"{text} It may {(_tls.CertificateFile is null ? "need a" : "have rejected the")} certificate of --client-cert.",
+                $"{text} It may {(_tls.CertificateFile is null ? "need a" : "have rejected the")} certificate "
+                    + "of --client-cert.",
                 true
             ),
             HttpRequestException when mayHaveArrived && await TlsSettings.IsSpokenAtAsync(console, _interrupted) => (
@@ -289,7 +296,8 @@ internal sealed class AdminClient : IDisposable
             ),
             (null, _) => (
                 isChange && status >= 500 ? ExitCode.Unknown : ExitCode.Unreachable,
-                $"{console} answered with HTTP status {status}, and not as a Raft console does. The address must include "
+                $"{console} answered with HTTP status {status}, and not as a Raft console does. The address "
+                    + "must include "
                     + "the path that was given to MapRaftAdmin, such as /admin."
             ),
             (_, 403) => (ExitCode.Unreachable, answer!.Text("detail")),
