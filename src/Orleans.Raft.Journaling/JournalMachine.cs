@@ -7,13 +7,13 @@ namespace Orleans.Raft.Journaling;
 /// <remarks>
 /// <para>
 /// A journal is a sequence of bytes that is appended to or replaced as a whole. It is stored as a <b>head</b> and
-/// <b>parts</b>. Parts are numbered within a <b>run</b>, and the head lists the runs that make up the content. A small append
-/// adds one part to the last run and rewrites the head, so its cost does not depend on the journal's length.
+/// <b>parts</b>. Parts are numbered within a <b>run</b>, and the head lists the runs that make up the content. A small
+/// append adds one part to the last run and rewrites the head, so its cost does not depend on the journal's length.
 /// </para>
 /// <para>
-/// A write that is too large for one command first <b>stages</b> its parts in a new run, which no reader looks at. One last
-/// command enters the run in the head, and so the write is atomic. A run that is in no head is <b>loose</b>, and has a
-/// loose row that says when it may be deleted. The leader sweeps such runs in bounded steps.
+/// A write that is too large for one command first <b>stages</b> its parts in a new run, which no reader looks at. One
+/// last command enters the run in the head, and so the write is atomic. A run that is in no head is <b>loose</b>, and
+/// has a loose row that says when it may be deleted. The leader sweeps such runs in bounded steps.
 /// </para>
 /// </remarks>
 internal sealed class JournalMachine : IRowMachine
@@ -27,7 +27,9 @@ internal sealed class JournalMachine : IRowMachine
     /// <summary>Deletes the journal.</summary>
     public const byte Delete = StoredTags.JournalCommands.Delete;
 
-    /// <summary>Gives the content a new version, so that a write that was sent for the old one can no longer apply.</summary>
+    /// <summary>
+    /// Gives the content a new version, so that a write that was sent for the old one can no longer apply.
+    /// </summary>
     public const byte Settle = StoredTags.JournalCommands.Settle;
 
     /// <summary>Adds a part to a loose run (<see cref="JournalStage"/>).</summary>
@@ -40,9 +42,16 @@ internal sealed class JournalMachine : IRowMachine
     public const byte Update = StoredTags.JournalCommands.Update;
 
     /// <summary>
-    /// Deletes parts of a loose run. The key is that of its loose row, and the content is the loose row as it was found.
+    /// Deletes parts of a loose run. The key is that of its loose row, and the content is the loose row as it was
+    /// found.
     /// </summary>
     public const byte Sweep = StoredTags.JournalCommands.Sweep;
+
+    /// <summary>
+    /// Overwrites bytes of parts with spaces (<see cref="JournalBlanks"/>). The content keeps its version, so the
+    /// journal's writer does not notice.
+    /// </summary>
+    public const byte Blank = StoredTags.JournalCommands.Blank;
 
     /// <summary>The most bytes that a journal's properties take, encoded.</summary>
     public const int MaxPropertyBytes = 64 * 1024;
@@ -67,6 +76,7 @@ internal sealed class JournalMachine : IRowMachine
             Stage => RowAnswer.Of(AddStaged(rows, key, JournalStage.Parser.ParseFrom(content))),
             Create or Update => Describe(rows, command.Kind, key, JournalUpdate.Parser.ParseFrom(content)),
             Sweep => RowAnswer.Of(SweepIfUnchanged(rows, key, content)),
+            Blank => RowAnswer.Of(Overwrite(rows, key, JournalBlanks.Parser.ParseFrom(content))),
             _ => throw new NotSupportedException(
                 $"A journal's command has the kind {command.Kind}, which only a later release knows. Upgrade this silo."
             ),
@@ -213,6 +223,27 @@ internal sealed class JournalMachine : IRowMachine
 
         head.Runs.Clear();
         return RowAnswer.Of(RowResult.Done, head.ToByteArray());
+    }
+
+    // A part that is gone was replaced meanwhile. A damaged one must not get a checksum that matches.
+    private static RowResult Overwrite(in SlotRows rows, ReadOnlySpan<byte> key, JournalBlanks all)
+    {
+        foreach (var blanks in all.Blanks.GroupBy(static one => (one.Run, one.Part)))
+        {
+            var partKey = JournalKeys.PartOf(key, blanks.Key.Run, blanks.Key.Part);
+            if (rows.Get(partKey) is { } part && JournalParts.TryOpen(part, out var stored))
+            {
+                var bytes = stored.ToArray();
+                foreach (var blank in blanks)
+                {
+                    bytes.AsSpan(blank.Offset, blank.Length).Fill((byte)' ');
+                }
+
+                rows.Put(partKey, JournalParts.Split(new(bytes))[0].ToByteArray());
+            }
+        }
+
+        return RowResult.Done;
     }
 
     // A loose row that has changed since it was found due belongs to a writer that is still staging.

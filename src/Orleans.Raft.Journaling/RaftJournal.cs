@@ -7,13 +7,14 @@ using Orleans.Storage;
 namespace Orleans.Raft.Journaling;
 
 /// <summary>
-/// One user's handle of a journal. It remembers the version of the content that it has last read or written, and its writes
-/// apply only to that version, so of two writers one fails (docs/safety/commands.md#journals).
+/// One user's handle of a journal. It remembers the version of the content that it has last read or written, and its
+/// writes apply only to that version, so of two writers one fails (docs/safety/commands.md#journals).
 /// </summary>
 internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJournalStorage
 {
     private const int MaxReads = 10;
     private const int MaxUnreadWrites = 100;
+    private const int BlanksAtOnce = 64;
 
     // Compaction is due after this many appends, or bytes, if it would also halve what has to be read.
     private const ulong ManyAppends = 1000;
@@ -68,19 +69,47 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     }
 
     /// <summary>The content, for an observer. Unlike a read, this settles no write of the journal's owner.</summary>
-    public async Task<byte[]> PeekAsync(CancellationToken cancellationToken)
+    public async Task<byte[]> PeekAsync(CancellationToken cancellationToken) =>
+        Join((await GatherAsync(cancellationToken)).Parts);
+
+    /// <summary>
+    /// Overwrites pieces of the content with spaces, each at once. The journal's owner can keep writing.
+    /// </summary>
+    /// <param name="find">Finds the pieces in the content.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task BlankAsync(Func<byte[], List<(int From, int To)>> find, CancellationToken cancellationToken)
     {
-        for (var reads = 0; reads < MaxReads; reads++)
+        var (head, parts) = await GatherAsync(cancellationToken);
+        var places = new List<(ulong Run, int Part, int From, int To)>();
+        foreach (
+            var (run, number) in (head?.Runs ?? []).SelectMany(
+                static run => Enumerable.Range(0, run.Parts),
+                static (run, number) => (run.Id, number)
+            )
+        )
         {
-            if (await TryGatherAsync(cancellationToken) is var (_, parts))
-            {
-                using var content = new MemoryStream();
-                parts.ForEach(part => content.Write(part.Span));
-                return content.ToArray();
-            }
+            var start = places is [.., var last] ? last.To : 0;
+            places.Add((run, number, start, start + parts[places.Count].Length));
         }
 
-        throw KeepsChanging();
+        foreach (var pieces in find(Join(parts)).Chunk(BlanksAtOnce))
+        {
+            var blanks =
+                from piece in pieces
+                from place in places
+                let start = Math.Max(piece.From, place.From)
+                let end = Math.Min(piece.To, place.To)
+                where start < end
+                select new JournalBlank
+                {
+                    Run = place.Run,
+                    Part = place.Part,
+                    Offset = start - place.From,
+                    Length = end - start,
+                };
+            var content = new JournalBlanks { Blanks = { blanks } }.ToByteArray();
+            await Rows.ProposeAsync(new(JournalMachine.Blank, _key, content), cancellationToken);
+        }
     }
 
     /// <inheritdoc/>
@@ -162,6 +191,28 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
 
     private static PartRun NewRun() => new() { Id = (ulong)Platform.Current.Random.NextInt64(1, long.MaxValue) };
 
+    private static byte[] Join(List<ReadOnlyMemory<byte>> parts)
+    {
+        using var content = new MemoryStream();
+        parts.ForEach(part => content.Write(part.Span));
+        return content.ToArray();
+    }
+
+    private async Task<(JournalHead? Head, List<ReadOnlyMemory<byte>> Parts)> GatherAsync(
+        CancellationToken cancellationToken
+    )
+    {
+        for (var reads = 0; reads < MaxReads; reads++)
+        {
+            if (await TryGatherAsync(cancellationToken) is { } gathered)
+            {
+                return gathered;
+            }
+        }
+
+        throw KeepsChanging();
+    }
+
     private RaftBusyException KeepsChanging() =>
         new($"The journal '{id}' was replaced during each of {MaxReads} reads, or lacks a part. Try again.");
 
@@ -204,7 +255,8 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
         }
     }
 
-    // The head is the first row, and a part never changes. So a part that is missing was replaced after the head was read.
+    // The head is the first row, and a part keeps its place. So a part that is missing was replaced after the head was
+    // read.
     private async Task<(JournalHead? Head, List<ReadOnlyMemory<byte>> Parts)?> TryGatherAsync(
         CancellationToken cancellationToken
     )
@@ -290,7 +342,8 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
             Expected = expected,
         };
 
-        // Only a write that expects a version can be sent twice: the version that it leaves behind stops the other copy.
+        // Only a write that expects a version can be sent twice: the version that it leaves behind stops the other
+        // copy.
         var isRepeated = JobShards.Contains(id) && !write.Expected.IsEmpty;
         if (parts.Count > 1)
         {
@@ -370,7 +423,8 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
 
     private RaftUnavailableException Expired() =>
         new(
-            $"A large write of the journal '{id}' was given up, because it seemed to have paused for {StagingLimit}. The "
+            $"A large write of the journal '{id}' was given up, because it seemed to have paused for "
+                + $"{StagingLimit}. The "
                 + "journal is unchanged. Check the silos' clocks."
         );
 

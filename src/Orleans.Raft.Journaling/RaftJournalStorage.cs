@@ -104,6 +104,10 @@ internal sealed class RaftJournalStorage(
     }
 
     /// <inheritdoc/>
+    public Task RemoveLeftoversAsync(Func<GrainId, bool> isErased, CancellationToken cancellationToken) =>
+        new JournalEraser(this).RunAsync(isErased, cancellationToken);
+
+    /// <inheritdoc/>
     public async Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken)
     {
         var ids = await HeadsAsync(null, null, null, cancellationToken)

@@ -20,6 +20,11 @@ internal static class Program
         builder.Configuration.AddJsonFile(Path.GetFullPath("appsettings.json"));
         builder.Logging.AddSimpleConsole(static console => console.SingleLine = true).SetMinimumLevel(LogLevel.Warning);
         builder.UseOrleans(static silo => silo.UseJsonJournalFormat(LedgerJson.Default).UseRaftDurableJobs());
+        if (builder.Configuration[People.Setting] is not null)
+        {
+            People.AddTo(builder);
+        }
+
         builder.Services.Configure<ClusterMembershipOptions>(builder.Configuration.GetSection("Membership"));
         using var host = builder.Build();
         await host.StartAsync();
@@ -56,6 +61,8 @@ internal static class Program
                     CancellationToken.None
                 );
                 return $"{job.Id} {job.ShardId}";
+            case "enroll" or "erase":
+                return await People.AnswerAsync(services, words);
             case "cancel":
                 var known = new DurableJob
                 {

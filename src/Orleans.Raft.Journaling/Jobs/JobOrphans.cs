@@ -16,7 +16,8 @@ namespace Orleans.Raft.Journaling;
 /// </summary>
 internal sealed class JobOrphans(IServiceProvider services, IOptions<DurableJobsOptions> options) : IOrphanSource
 {
-    private const string JsonFormat = "json";
+    /// <summary>The only format whose jobs can be found.</summary>
+    public const string JsonFormat = "json";
 
     /// <inheritdoc/>
     public OrphanKind Kind => OrphanKind.Jobs;
@@ -43,8 +44,11 @@ internal sealed class JobOrphans(IServiceProvider services, IOptions<DurableJobs
         }
     }
 
-    // Each line is an array. Those that change jobs end with a record that has one of three operations, or a retry.
-    private static Dictionary<string, DurableJob>.ValueCollection Replay(byte[] journal)
+    /// <summary>The jobs that a shard's journal has scheduled and not removed.</summary>
+    /// <remarks>
+    /// Each line is an array. Those that change jobs end with a record that has one of three operations, or a retry.
+    /// </remarks>
+    public static Dictionary<string, DurableJob>.ValueCollection Replay(byte[] journal)
     {
         var jobs = new Dictionary<string, DurableJob>();
         using var lines = new StreamReader(new MemoryStream(journal), Encoding.UTF8);

@@ -12,6 +12,9 @@ internal interface IJournalList
     /// <summary>The journals of grains. This reads the heads of all journals.</summary>
     IAsyncEnumerable<GrainItem> ReadItemsAsync(CancellationToken cancellationToken);
 
+    /// <summary>Removes the content that the deleted journals and the ended jobs of some grains have left.</summary>
+    Task RemoveLeftoversAsync(Func<GrainId, bool> isErased, CancellationToken cancellationToken);
+
     /// <summary>
     /// Deletes all journals, which no grain may have open, except those of durable jobs: Orleans keeps them open.
     /// False, and nothing is deleted, if there are jobs of which no <see cref="IJobObserver"/> could hear.

@@ -100,6 +100,7 @@ internal static class StoredTags
         public const byte Create = 6;
         public const byte Update = 7;
         public const byte Sweep = 8;
+        public const byte Blank = 9;
     }
 
     /// <summary>The byte after <see cref="ReplicaRows.User"/> in any group that has slots.</summary>

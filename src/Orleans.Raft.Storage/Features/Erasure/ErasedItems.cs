@@ -52,6 +52,15 @@ internal sealed class ErasedItems(IServiceProvider services)
         return found;
     }
 
+    /// <summary>Returns when the groups of states and journals no longer have anything of what was deleted.</summary>
+    public Task RemoveLeftoversAsync(ErasureTarget target, CancellationToken cancellationToken) =>
+        Task.WhenAll([
+            .. Providers.Select(provider => provider.AwaitLeftoversAsync(cancellationToken)),
+            .. services
+                .GetServices<IJournalList>()
+                .Select(list => list.RemoveLeftoversAsync(target.Covers, cancellationToken)),
+        ]);
+
     /// <summary>Counts the events, and erases them if it is to.</summary>
     public async Task<RaftErasedItems[]> VisitEventsAsync(
         ErasureTarget target,

@@ -155,7 +155,7 @@ internal sealed partial class ErasureRunner(
         }
 
         var groups = await RequireSteadyAsync(stopping);
-        await Task.WhenAll(items.Providers.Select(provider => provider.AwaitLeftoversAsync(stopping)));
+        await items.RemoveLeftoversAsync(target, stopping);
         if (await RequireSteadyAsync(stopping) != groups)
         {
             throw new RaftUnavailableException("A group was split meanwhile.");

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Erasure;
@@ -149,6 +150,11 @@ internal sealed class RaftErasures(IFeatureHost raft, ErasureStore store, Erased
                 $"The feed that consumers pull from '{provider.Name}', if there are any",
                 rewritten + provider.FeedRetention
             );
+        }
+
+        if (services.GetServices<IOrphanSource>().Any(static source => source.Kind == OrphanKind.Jobs))
+        {
+            yield return new("The journals of durable jobs, until the last job of a shard has run", Until: null);
         }
 
         foreach (var provider in items.StreamProviders)
