@@ -1,65 +1,115 @@
 using System.Diagnostics;
-using Microsoft.Extensions.DependencyInjection;
-using Orleans.Hosting;
-using Orleans.Raft.Benchmarks.Hosting;
-using Orleans.Raft.Benchmarks.Provider;
-using Orleans.Raft.Benchmarks.Queries;
-using Orleans.Runtime;
-using Orleans.Storage;
+using System.Globalization;
+using RigApplication;
 
 namespace Orleans.Raft.Benchmarks.Backups;
 
-/// <summary>Imports objects of about 200 bytes with one index into three silos, while one caller writes.</summary>
+/// <summary>
+/// Imports objects of 200 bytes with one index into three silo processes, while a client calls grains that write. The
+/// sizes follow each other in one cluster, so only the first meets silos that have just started.
+/// </summary>
 internal sealed class ImportBenchmark : IBenchmark
 {
-    private const string Provider = RestoreBenchmark.Provider;
-    private const string State = RestoreBenchmark.State;
-
-    private static readonly RaftIndex<Purchase> ByCustomer = RaftIndex
-        .For<Purchase>(GrainType.Create(State), State)
-        .On("by-customer", static order => order.Customer);
+    private const int CallsPerSecond = 50;
 
     public string Name => "import";
 
-    public string Description => "An import of objects with one index: [--states N]";
+    public string Description => "Imports with one index: [--states N,...] [--lines N, which also times the tool]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
     {
-        var count = (int)arguments.Number("--states", 100_000);
-        await using var silos = await BenchmarkCluster.StartAsync(arguments.DataDirectory, static (_, silo) =>
-            silo.AddRaftGrainStorage(Provider, static options => options.Indexes.Add(ByCustomer))
-        );
-        var catalog = silos.Hosts[0].Services.GetRequiredKeyedService<IRaftStorageCatalog>(Provider);
-        var storage = silos.Hosts[1].Services.GetRequiredKeyedService<IGrainStorage>(Provider);
-        await RestoreBenchmark.UntilAnsweredAsync(catalog.Query(ByCustomer));
-        var rows = AsyncEnumerable
-            .Range(0, count)
-            .Select(static number =>
-                (
-                    GrainId.Create(State, Purchase.KeyOf(number)),
-                    Purchase.Next(number) with
-                    {
-                        Note = Random.Shared.GetHexString(165),
-                    }
-                )
-            );
-
-        var clock = Stopwatch.StartNew();
-        var import = Task.Run(() => catalog.ImportAsync(State, rows));
-        var writes = new List<double>();
-        for (var state = new GrainState<Purchase>(Purchase.Next(0)); !import.IsCompleted; )
+        await using var rig = new SiloRig(parent: arguments.DataDirectory)
         {
-            var began = clock.Elapsed;
-            await storage.WriteStateAsync(State, GrainId.Create("served", "a"), state);
-            writes.Add((clock.Elapsed - began).TotalMilliseconds);
+            Settings = { [TicketGrain.Setting] = "true" },
+        };
+        await rig.StartAsync(rig.Voters);
+        await rig[1].ExpectAsync("weak-groups", "0");
+        await rig.ConnectAsync();
+        await rig.Client.GetGrain<ITicketGrain>(-1).FindOldestAsync();
+        var served = new WorkBatch(rig);
+        await Task.WhenAll(Enumerable.Range(0, CallsPerSecond).Select(number => served[number].WorkAsync(200)));
+
+        List<string> lines = [];
+        var stored = 0;
+        foreach (var count in (arguments.Option("--states") ?? "100000,1000000").Split(',').Select(int.Parse))
+        {
+            await TimeAsync("`ImportAsync`", count, () => AskAsync($"import {stored} {count}", $"{count}"));
+            stored += count;
         }
 
-        var written = (await import).Written;
-        var seconds = clock.Elapsed.TotalSeconds;
-        writes.Sort();
-        return $"{written:N0} states in {seconds:N1} s, {written / seconds:N0} per second, of which the index has "
-            + $"{await catalog.Query(ByCustomer).CountAsync():N0}. Resident: {Environment.WorkingSet / 1e6:N0} MB. "
-            + $"{writes.Count:N0} writes beside it: median {writes[writes.Count / 2]:N0} ms, longest "
-            + $"{writes[^1]:N0} ms.";
+        if ((int)arguments.Number("--lines", 0) is > 0 and var more)
+        {
+            var file = rig.PathOf("lines.jsonl");
+            await File.WriteAllLinesAsync(file, Enumerable.Range(stored, more).Select(LineOf));
+            await TimeAsync("`state import`", more, () => RunToolAsync($"state import {file}"));
+            stored += more;
+            await TimeAsync("`state export`", stored, () => RunToolAsync("state export"));
+            await TimeAsync("`state changes`", stored, () => RunToolAsync("state changes"));
+            await TimeAsync("`erase` of one grain", stored, () => RunToolAsync("erase ticket --program-key 7 --yes"));
+        }
+
+        return "| Step | States | Seconds | States per second | Largest silo (MB) | "
+            + "Calls: median (ms) | Longest (ms) | Failed |\n"
+            + $"| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n{string.Join('\n', lines)}";
+
+        async Task TimeAsync(string step, int states, Func<Task> run)
+        {
+            var seconds = 0.0;
+            var resident = 0L;
+            var calls = await Arrivals.AtRateAsync(
+                CallsPerSecond,
+                number =>
+                {
+                    resident =
+                        number % 10 == 0
+                            ? Math.Max(resident, rig.Running.Max(static silo => silo.Process.WorkingSet))
+                            : resident;
+                    return served[number % CallsPerSecond].WorkAsync(200);
+                },
+                async arrivals =>
+                {
+                    await run();
+                    seconds = arrivals.Now.TotalSeconds;
+                }
+            );
+            var times = calls.Ended.Select(static call => call.Duration.TotalMilliseconds).Order().ToArray();
+            lines.Add(
+                $"| {step} | {states:N0} | {seconds:N1} | {states / seconds:N0} | {resident / 1e6:N0} "
+                    + $"| {times[times.Length / 2]:N0} | {times[^1]:N0} | {calls.Arrived - calls.Succeeded} |"
+            );
+            await Console.Error.WriteLineAsync(lines[^1]);
+        }
+
+        async Task AskAsync(string question, string expected)
+        {
+            if (await rig[1].AskAsync(question) is var answer && answer != expected)
+            {
+                throw new InvalidOperationException($"'{question}' was answered with '{answer}'.");
+            }
+        }
+
+        async Task RunToolAsync(string line)
+        {
+            var start = Programs.Command(Programs.Tool, $"{line} --url {rig[1].AdminUrl} --token {SiloRig.AdminToken}");
+            start.RedirectStandardOutput = true;
+            using var tool = Process.Start(start)!;
+            await tool.StandardOutput.BaseStream.CopyToAsync(Stream.Null);
+            await tool.WaitForExitAsync();
+            if (tool.ExitCode != 0)
+            {
+                throw new InvalidOperationException($"'{line}' has ended with the exit code {tool.ExitCode}.");
+            }
+        }
+    }
+
+    private static string LineOf(int number)
+    {
+        var bytes = new byte[190];
+        Random.Shared.NextBytes(bytes);
+        var value = $$"""{"Times":{{Random.Shared.Next()}},"Bytes":"{{Convert.ToBase64String(bytes)}}"}""";
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $$"""{"type":"ticket","programKey":{{number}},"value":{{value}}}"""
+        );
     }
 }
