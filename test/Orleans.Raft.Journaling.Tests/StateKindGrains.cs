@@ -163,6 +163,14 @@ public sealed class TransactionalSender(
     protected override IRaftOutbox Outbox => outbox;
 }
 
+public sealed class GenericSender<T>(
+    [TransactionalState("state", "Default")] ITransactionalState<Tally> tally,
+    [RaftOutbox("state")] IRaftOutbox outbox
+) : TransactionalTally(tally)
+{
+    protected override IRaftOutbox Outbox => outbox;
+}
+
 [GrainType("plain-transactional")]
 public sealed class PlainTransactional([TransactionalState("state")] ITransactionalState<Tally> tally)
     : TransactionalTally(tally);

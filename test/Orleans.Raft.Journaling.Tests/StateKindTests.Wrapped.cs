@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 using Orleans.Transactions;
@@ -124,6 +125,111 @@ public sealed partial class StateKindTests
             StringComparison.Ordinal
         );
         Assert.DoesNotContain(1, (await first.ListAsync()).Concat(await second.ListAsync()));
+
+        var transactions = Test.Services.GetRequiredService<ITransactionClient>();
+        await Assert.ThrowsAsync<OrleansTransactionAbortedException>(() =>
+            transactions.RunTransaction(TransactionOption.Create, () => first.AddJointlyAsync(1, second))
+        );
+        Assert.DoesNotContain(1, (await first.ListAsync()).Concat(await second.ListAsync()));
+    }
+
+    [Theory]
+    [InlineData("a")]
+    [InlineData("b")]
+    public Task A_commit_that_meets_a_busy_group_aborts_as_one_to_repeat(string busy)
+    {
+        var (first, second) = (Joint("transactional", "a"), Joint("transactional", "b"));
+        return Test.ReplayAsync(
+            $"transactional/{busy} write 1: Busy",
+            () =>
+                Assert.ThrowsAnyAsync<OrleansTransactionTransientFailureException>(() =>
+                    Test
+                        .Services.GetRequiredService<ITransactionClient>()
+                        .RunTransaction(TransactionOption.Create, () => first.AddJointlyAsync(1, second))
+                ),
+            async () => Assert.Empty((await first.ListAsync()).Concat(await second.ListAsync()))
+        );
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_silo_without_the_selector_returns_no_prepared_entry(bool hasClass)
+    {
+        await LeavePreparedAsync("transactional", hasCommitted: false, number: 2);
+        var undeclared = new IndexReader(
+            Test.Services.GetRequiredKeyedService<IndexGroups>(Provider),
+            new(new(Provider, []), static _ => default),
+            metadataStore: null
+        )
+        {
+            ClassOf = hasClass ? DeclaredIndexes.ClassesOf(Test.Services) : null,
+        };
+        var query = new IndexQuery("transactional", 1, IndexKeyRange.All, SkipsFailed: false);
+        await RefuseAsync("Ask a silo that declares", () => undeclared.CountAsync(query, None).AsTask());
+        await RefuseAsync("Ask a silo that declares", () => undeclared.ReadAsync(query, 5, null, None).AsTask());
+        Assert.Equal(0, await undeclared.CountAsync(query with { Index = "view" }, None));
+    }
+
+    [Fact]
+    public async Task A_state_of_a_generic_class_with_an_outbox_is_settled_without_a_call()
+    {
+        var type = DeclaredIndexes.TypeOf(typeof(GenericSender<int>), Test.Services);
+        await AddToAllAsync(Test, 1);
+        await LeavePreparedAsync($"{type}", hasCommitted: true, number: 2, committed: Overdue);
+        await Until.AsyncTrue(
+            async () => await Catalog.ReadAsync(GrainId.Create(type, "b"), "state", RaftReadOptions.Linearizable, None),
+            static record => record!.GetState<TransactionalStateRecord<Tally>>()!.CommittedState.Numbers is [1, 2]
+        );
+    }
+
+    [Fact]
+    public async Task A_log_is_seeded_and_read_as_the_list_of_its_events()
+    {
+        var grain = GrainOf(Test, "log");
+        Assert.Null(await Test.ReadStateAsync<List<Counted>>(grain));
+        await grain.AddAsync(9);
+        await Test.SeedStateAsync<List<Counted>>(grain, [new(1), new(2)]);
+        await grain.AddAsync(3);
+        Assert.Equal("1 2 3", string.Join(' ', await grain.ListAsync()));
+        Assert.Equal([new(1), new(2), new(3)], await Test.ReadStateAsync<List<Counted>>(grain));
+    }
+
+    [Theory]
+    [InlineData("a", true)]
+    [InlineData("b", true)]
+    public async Task An_erasure_lets_the_other_half_of_an_open_transaction_end_as_it_was_decided(
+        string erased,
+        bool hasCommitted
+    )
+    {
+        await LeavePreparedAsync(Bare, hasCommitted, number: 2);
+        await Test
+            .Services.GetRequiredService<IRaftErasures>()
+            .EraseAsync(RaftErasure.OfGrain(GrainId.Create(Bare, erased)))
+            .WaitAsync(Until.Limit);
+
+        Assert.Null(await Catalog.ReadAsync(GrainId.Create(Bare, erased), "state", RaftReadOptions.Linearizable, None));
+        Assert.Equal(erased is "a" ? "1 2" : "", string.Join(' ', await Joint(Bare, "b").ListAsync()));
+    }
+
+    [Fact]
+    [Trait("Suite", "Nightly")]
+    public async Task A_transaction_aborts_if_one_of_its_grains_is_erased_before_it_commits()
+    {
+        var (kept, erased) = (Joint(Bare, "a"), Joint(Bare, "running"));
+        var erasures = Test.Services.GetRequiredService<IRaftErasures>();
+        await kept.AddJointlyAsync(1, erased);
+        await Assert.ThrowsAnyAsync<OrleansTransactionAbortedException>(() =>
+            Test
+                .Services.GetRequiredService<ITransactionClient>()
+                .RunTransaction(TransactionOption.Create, async () =>
+                {
+                    await kept.AddJointlyAsync(2, erased);
+                    await erasures.EraseAsync(RaftErasure.OfGrain(erased.GetGrainId()));
+                })
+        );
+        Assert.Equal(1, Assert.Single((await kept.ListAsync()).Concat(await erased.ListAsync())));
     }
 
     [Fact]

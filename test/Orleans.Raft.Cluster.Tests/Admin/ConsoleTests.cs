@@ -47,6 +47,7 @@ public sealed partial class ConsoleTests
         Assert.Equal("#/", $"{await browser.EvaluateAsync("return location.hash")}");
 
         await BrowseStatesAsync(browser, scene);
+        await EraseAsync(browser, scene);
         await MoveLeaderAsync(browser, scene);
         await BackUpAsync(browser);
 
@@ -110,6 +111,39 @@ public sealed partial class ConsoleTests
         await browser.TypeAsync("dialog input", "clear" + Enter);
         await WaitAsync(browser, "main", "No state matches");
         await scene.ExpectAsync("state list basket", 0, "No state matches");
+    }
+
+    private static async Task EraseAsync(Browser browser, AdminScene scene)
+    {
+        string[] keys = ["tenant-7/alice", "tenant-7/bob", "tenant-70/eve"];
+        await Task.WhenAll(keys.Select(key => scene.Grains.GetGrain<IBasketGrain>(key).AddAsync("tea")));
+
+        await OpenAsync(browser, "states?type=basket", "tenant-70/eve");
+        await browser.PressAsync("main button.risky", Enter);
+        await browser.TypeAsync("dialog input", "tenant-7/" + Enter);
+        await ConfirmAsync("2 states of basket");
+        Assert.DoesNotContain(
+            "tenant-7/",
+            (await scene.ExpectAsync("state list basket", 0, "tenant-70/eve")).Output,
+            StringComparison.Ordinal
+        );
+
+        await OpenAsync(browser, "states?type=basket", "tenant-70/eve");
+        await browser.PressAsync("a.key", Enter);
+        await WaitAsync(browser, "pre", "tea");
+        await browser.PressAsync("main button.risky ~ button.risky", Enter);
+        await browser.PressAsync("dialog input", Enter);
+        await ConfirmAsync("1 state of basket");
+        await scene.ExpectAsync("state list basket", 0, "No state matches");
+
+        async Task ConfirmAsync(string found)
+        {
+            await WaitAsync(browser, "dialog[open]", $"It finds {found}");
+            Assert.Equal(0, await CountAsync(browser, "dialog button.danger:enabled"));
+            await browser.TypeAsync("dialog[open] input", "erase" + Enter);
+            await UntilDialogClosedAsync(browser);
+            await OpenAsync(browser, "jobs", $"has deleted {found}");
+        }
     }
 
     private static async Task MoveLeaderAsync(Browser browser, AdminScene scene)

@@ -100,6 +100,79 @@ public sealed class BulkImportTests : IDisposable
         Assert.Equal("cart/1 cart/2", await ListAsync(null, null));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_import_that_is_canceled_or_loses_its_groups_resumes_after_its_last_report(bool isCanceled)
+    {
+        const int Rows = 20_000;
+        using var stop = new CancellationTokenSource();
+        RaftImportProgress last = default;
+        var options = new RaftImportOptions
+        {
+            Progress = new Reported(counts =>
+            {
+                last = counts;
+                _groups.BeforeRequest = _ =>
+                    isCanceled ? stop.CancelAsync() : throw new RaftUnavailableException("No leader.");
+            }),
+        };
+
+        var failure = await Record.ExceptionAsync(() =>
+            Catalog.ImportAsync("s", CartsOf("cart", Enumerable.Range(0, Rows)), options, stop.Token)
+        );
+
+        Assert.IsAssignableFrom(
+            isCanceled ? typeof(OperationCanceledException) : typeof(RaftUnavailableException),
+            failure
+        );
+        Assert.InRange(last.Read, 1, Rows - 1);
+        Assert.Equal(last.Read, last.Written);
+        _groups.BeforeRequest = null;
+        await Catalog.ImportAsync("s", CartsOf("cart", Enumerable.Range(0, Rows).Skip((int)last.Read)));
+        Assert.Equal(Rows, await Catalog.ExportAsync().CountAsync());
+    }
+
+    [Fact]
+    public async Task A_pull_that_fails_at_any_request_is_repeated_with_its_cursor()
+    {
+        await Assert.ThrowsAsync<ArgumentException>(() => Catalog.ChangesAsync("no cursor"));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Catalog.ChangesAsync(null, new(canceled: true)));
+        var cursor = (await Catalog.ChangesAsync(cursor: null)).Cursor;
+        await Catalog.ImportAsync("s", CartsOf("cart", [1, 2, 3]));
+
+        // Each of the two groups is asked before and after its states.
+        foreach (var failing in Enumerable.Range(1, 4 + 3))
+        {
+            var requests = 0;
+            _groups.BeforeRequest = _ =>
+                Interlocked.Increment(ref requests) == failing
+                    ? throw new RaftUnavailableException("No leader.")
+                    : Task.CompletedTask;
+            await Assert.ThrowsAsync<RaftUnavailableException>(() => Catalog.ChangesAsync(cursor));
+            _groups.BeforeRequest = null;
+            Assert.Equal(3, (await Catalog.ChangesAsync(cursor)).Changes.Count);
+        }
+    }
+
+    [Fact]
+    public async Task A_listing_that_is_canceled_or_loses_its_groups_throws_instead_of_ending_early()
+    {
+        await Catalog.ImportAsync("s", CartsOf("cart", [1, 2, 3]));
+        Func<CancellationToken, IAsyncEnumerable<RaftStateRecord>>[] listings =
+        [
+            token => Catalog.ReadAllAsync(null, "1", RaftReadOptions.Linearizable, token),
+            token => Catalog.ExportAsync(null, "1", null, token),
+        ];
+        await Assert.AllAsync(listings, static list =>
+            Assert.ThrowsAnyAsync<OperationCanceledException>(() => list(new(canceled: true)).CountAsync().AsTask())
+        );
+        _groups.BeforeRequest = static _ => throw new RaftUnavailableException("No leader.");
+        await Assert.AllAsync(listings, static list =>
+            Assert.ThrowsAsync<RaftUnavailableException>(() => list(default).CountAsync().AsTask())
+        );
+    }
+
     [Fact]
     public async Task A_listing_by_type_and_prefix_skips_the_other_states()
     {
