@@ -60,7 +60,9 @@ internal sealed record Terminal(TextReader Input, TextWriter Output, TextWriter 
 
     /// <summary>Escapes the characters with which a grain key could control a terminal, or fake a line.</summary>
     public static string Printable(string text) =>
-        text.Any(IsControl) ? string.Concat(text.Select(one => IsControl(one) ? $"\\u{(int)one:x4}" : $"{one}")) : text;
+        text.AsSpan().ContainsAnyExceptInRange(' ', '~') && text.Any(IsControl)
+            ? string.Concat(text.Select(one => IsControl(one) ? $"\\u{(int)one:x4}" : $"{one}"))
+            : text;
 
     private static bool IsControl(char one) =>
         char.GetUnicodeCategory(one)

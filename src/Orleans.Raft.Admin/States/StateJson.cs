@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -19,6 +20,10 @@ internal static class StateJson
 {
     private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
+    // An export asks for both with each state.
+    private static readonly ConcurrentDictionary<Type, DeclaredState[]> Declared = new();
+    private static readonly ConcurrentDictionary<Type, MethodInvoker> Readers = new();
+
     private static readonly Type[] WithComparers =
     [
         typeof(Dictionary<,>),
@@ -26,7 +31,7 @@ internal static class StateJson
         typeof(SortedList<,>),
         typeof(HashSet<>),
         typeof(SortedSet<>),
-        typeof(System.Collections.Concurrent.ConcurrentDictionary<,>),
+        typeof(ConcurrentDictionary<,>),
     ];
 
     public static JsonSerializerOptions Options { get; } =
@@ -77,10 +82,13 @@ internal static class StateJson
 
     /// <summary>The state as an object of a type. Throws whatever the serializer throws.</summary>
     public static object? Deserialize(RaftStateRecord record, Type type) =>
-        typeof(RaftStateRecord)
-            .GetMethod(nameof(RaftStateRecord.GetState))!
-            .MakeGenericMethod(type)
-            .Invoke(record, BindingFlags.DoNotWrapExceptions, binder: null, parameters: null, culture: null);
+        Readers
+            .GetOrAdd(type, static type =>
+                MethodInvoker.Create(
+                    typeof(RaftStateRecord).GetMethod(nameof(RaftStateRecord.GetState))!.MakeGenericMethod(type)
+                )
+            )
+            .Invoke(record);
 
     /// <summary>Any value of the application, shown as states are. Throws whatever its properties throw.</summary>
     public static JsonElement Of(object value) => JsonSerializer.SerializeToElement(value, Options);
@@ -96,26 +104,8 @@ internal static class StateJson
     }
 
     /// <summary>The states of a grain class: those with <c>[PersistentState]</c>, and that of its base class.</summary>
-    public static IEnumerable<DeclaredState> FindDeclared(Type? grain)
-    {
-        const string Default = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
-        var declared =
-            from parameter in grain?.GetConstructors(Members).SelectMany(one => one.GetParameters()) ?? []
-            let attribute = parameter.GetCustomAttribute<PersistentStateAttribute>()
-            where attribute is not null && parameter.ParameterType.IsGenericType
-            select new DeclaredState(
-                string.IsNullOrEmpty(attribute.StateName) ? parameter.Name! : attribute.StateName,
-                string.IsNullOrEmpty(attribute.StorageName) ? Default : attribute.StorageName,
-                parameter.ParameterType.GenericTypeArguments[0]
-            );
-        var provider = grain?.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName ?? Default;
-        return declared.Concat(FindInherited(grain) is { } state ? [new("state", provider, state)] : []).Distinct();
-
-        static Type? FindInherited(Type? type) =>
-            type is null ? null
-            : type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Grain<>) ? type.GenericTypeArguments[0]
-            : FindInherited(type.BaseType);
-    }
+    public static IEnumerable<DeclaredState> FindDeclared(Type? grain) =>
+        grain is null ? [] : Declared.GetOrAdd(grain, static grain => [.. Reflect(grain)]);
 
     public static JsonElement? TryParse(ReadOnlyMemory<byte> payload)
     {
@@ -127,6 +117,27 @@ internal static class StateJson
         {
             return null;
         }
+    }
+
+    private static IEnumerable<DeclaredState> Reflect(Type grain)
+    {
+        const string Default = ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
+        var declared =
+            from parameter in grain.GetConstructors(Members).SelectMany(one => one.GetParameters())
+            let attribute = parameter.GetCustomAttribute<PersistentStateAttribute>()
+            where attribute is not null && parameter.ParameterType.IsGenericType
+            select new DeclaredState(
+                string.IsNullOrEmpty(attribute.StateName) ? parameter.Name! : attribute.StateName,
+                string.IsNullOrEmpty(attribute.StorageName) ? Default : attribute.StorageName,
+                parameter.ParameterType.GenericTypeArguments[0]
+            );
+        var provider = grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName ?? Default;
+        return declared.Concat(FindInherited(grain) is { } state ? [new("state", provider, state)] : []).Distinct();
+
+        static Type? FindInherited(Type? type) =>
+            type is null ? null
+            : type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Grain<>) ? type.GenericTypeArguments[0]
+            : FindInherited(type.BaseType);
     }
 
     // Orleans also stores private members that have an [Id].

@@ -34,7 +34,7 @@ internal sealed record StateKind([property: JsonIgnore] StateStore Store, string
 /// </summary>
 internal sealed class StateStore(IServiceProvider services, string provider)
 {
-    private const int PageBytes = 16 * 1024;
+    private const int PageBytes = 64 * 1024;
     private const int ParallelGroups = 32;
 
     private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder = Comparer<ReadOnlyMemory<byte>>.Create(

@@ -38,28 +38,28 @@ internal sealed class StateChangesCommand
 
     private async Task<int> RunAsync(Session session)
     {
-        var cursor = session.Get(_cursor);
+        var follows = session.Get(_follow);
         var output = session.Terminal.Output;
-        for (string? printed = null; ; printed = cursor)
+        var reading = ReadAsync(session, session.Get(_cursor), waits: false);
+        for (string? printed = null; ; )
         {
-            var page = await ReadAsync(session, cursor, waits: printed is not null && session.Get(_follow));
-            cursor = page.Text("cursor");
-            foreach (var line in LinesOf(page).Concat(cursor == printed ? [] : [new() { ["cursor"] = cursor }]))
-            {
-                await output.WriteAsync($"{line.PrintLine()}\n");
-            }
+            var page = await reading;
+            var cursor = page.Text("cursor");
 
+            // The silo prepares the next page while this one is printed.
+            var next = page.Is("hasMore") ? ReadAsync(session, cursor, follows) : null;
+            var lines = LinesOf(page).Concat(cursor == printed ? [] : [new() { ["cursor"] = cursor }]);
+            await output.WriteAsync(string.Concat(lines.Select(static line => $"{line.PrintLine()}\n")));
+            printed = cursor;
             session.Terminal.HasResult = true;
             await output.FlushAsync(session.Interrupted);
-            if (!page.Is("hasMore"))
+            if (next is null && !follows)
             {
-                if (!session.Get(_follow))
-                {
-                    return ExitCode.Done;
-                }
-
-                await Task.Delay(Pause, session.Interrupted);
+                return ExitCode.Done;
             }
+
+            await Task.Delay(next is null ? Pause : TimeSpan.Zero, session.Interrupted);
+            reading = next ?? ReadAsync(session, cursor, waits: true);
         }
     }
 

@@ -383,24 +383,24 @@ internal sealed class StateCommand : IRemoteCommand
 
         async Task WriteLinesAsync(TextWriter lines)
         {
-            string? next = null;
-            do
+            // The silo prepares the next page while this one is printed.
+            for (var reading = ReadAsync(after: null); reading is not null; )
             {
-                var page = await session.Client.GetAsync(
-                    "states/export",
-                    [.. Filters(session), ("prefix", session.Get(_prefix)), ("limit", "1000"), ("after", next)]
-                );
-                foreach (var found in page.Items("states"))
-                {
-                    await lines.WriteAsync($"{LineOf(found).PrintLine()}\n");
-                    session.Terminal.HasResult = path is null;
-                    count = count + 1;
-                    withoutJson = withoutJson + (found["note"] is null ? 0 : 1);
-                }
-
-                next = page["next"]?.ToString();
-            } while (next is not null);
+                var page = await reading;
+                reading = page["next"] is { } next ? ReadAsync($"{next}") : null;
+                var states = page.Items("states");
+                await lines.WriteAsync(string.Concat(states.Select(static found => $"{LineOf(found).PrintLine()}\n")));
+                session.Terminal.HasResult |= path is null && states.Length > 0;
+                count += states.Length;
+                withoutJson += states.Count(static found => found["note"] is not null);
+            }
         }
+
+        Task<JsonNode> ReadAsync(string? after) =>
+            session.Client.GetAsync(
+                "states/export",
+                [.. Filters(session), ("prefix", session.Get(_prefix)), ("limit", "1000"), ("after", after)]
+            );
     }
 
     private async Task<int> AcceptLossAsync(Session session)
