@@ -83,7 +83,9 @@ internal sealed class StateImporter(
 )
 {
     private const int MaxChunks = 3;
-    private const int ChunkRows = 4096;
+
+    // The writes of grains wait behind the chunks that are under way.
+    private const int ChunkRows = 1024;
     private const int ParallelRows = 32;
     private const int MaxNamedRefusals = 5;
 

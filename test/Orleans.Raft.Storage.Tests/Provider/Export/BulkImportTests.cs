@@ -34,7 +34,7 @@ public sealed class BulkImportTests : IDisposable
         var counts = await Catalog.ImportAsync("s", CartsOf("cart", Enumerable.Range(0, 5000)), options);
 
         Assert.Equal(new RaftImportProgress(5000, 5000, 0, 0), counts);
-        Assert.Equal([4096, 5000], reports);
+        Assert.Equal([1024, 2048, 3072, 4096, 5000], reports);
         Assert.InRange(_groups.Applied, 1, 50);
         Assert.Equal(5000, await Catalog.ExportAsync().CountAsync());
     }
