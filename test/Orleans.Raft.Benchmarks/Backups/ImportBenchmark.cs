@@ -35,19 +35,18 @@ internal sealed class ImportBenchmark : IBenchmark
         {
             await TimeAsync("`ImportAsync`", count, () => AskAsync($"import {stored} {count}", $"{count}"));
             stored += count;
+            if (lines.Count == 1 && (int)arguments.Number("--lines", 0) is > 0 and var more)
+            {
+                var file = rig.PathOf("lines.jsonl");
+                await File.WriteAllLinesAsync(file, Enumerable.Range(stored, more).Select(LineOf));
+                await TimeAsync("`state import`", more, () => RunToolAsync($"state import {file}"));
+                stored += more;
+                await TimeAsync("`state export`", stored, () => RunToolAsync("state export"));
+                await TimeAsync("`state changes`", stored, () => RunToolAsync("state changes"));
+            }
         }
 
-        if ((int)arguments.Number("--lines", 0) is > 0 and var more)
-        {
-            var file = rig.PathOf("lines.jsonl");
-            await File.WriteAllLinesAsync(file, Enumerable.Range(stored, more).Select(LineOf));
-            await TimeAsync("`state import`", more, () => RunToolAsync($"state import {file}"));
-            stored += more;
-            await TimeAsync("`state export`", stored, () => RunToolAsync("state export"));
-            await TimeAsync("`state changes`", stored, () => RunToolAsync("state changes"));
-            await TimeAsync("`erase` of one grain", stored, () => RunToolAsync("erase ticket --program-key 7 --yes"));
-        }
-
+        await TimeAsync("`erase` of one grain", stored, () => RunToolAsync("erase ticket --program-key 7 --yes"));
         return "| Step | States | Seconds | States per second | Largest silo (MB) | "
             + "Calls: median (ms) | Longest (ms) | Failed |\n"
             + $"| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n{string.Join('\n', lines)}";
