@@ -118,6 +118,8 @@ public sealed partial class ConsoleTests
         string[] keys = ["tenant-7/alice", "tenant-7/bob", "tenant-70/eve"];
         await Task.WhenAll(keys.Select(key => scene.Grains.GetGrain<IBasketGrain>(key).AddAsync("tea")));
 
+        // The page of states is read again only after another one.
+        await OpenAsync(browser, "reminders", "No reminder");
         await OpenAsync(browser, "states?type=basket", "tenant-70/eve");
         await browser.PressAsync("main button.risky", Enter);
         await browser.TypeAsync("dialog input", "tenant-7/" + Enter);

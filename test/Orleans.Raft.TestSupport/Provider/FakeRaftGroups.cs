@@ -170,17 +170,18 @@ internal sealed class FakeRaftGroups : IRaftGroupFactory, IFamilyCatalog
             }
         }
 
-        public Task<ReplicaAnswer> ReadOnAsync(
+        public async Task<ReplicaAnswer> ReadOnAsync(
             ReadOnlyMemory<byte> query,
             ReplicaId replica,
             CancellationToken cancellationToken
         )
         {
+            await (owner.BeforeRequest?.Invoke(true) ?? Task.CompletedTask);
             lock (owner._groups)
             {
                 try
                 {
-                    return Task.FromResult(new ReplicaAnswer(new ReplicaId(1), _machine.Query(query)));
+                    return new ReplicaAnswer(new ReplicaId(1), _machine.Query(query));
                 }
                 catch (StateElsewhereException exception)
                 {
