@@ -3,21 +3,21 @@ namespace Orleans.Raft.Storage.Engine;
 /// <summary>Reads the sync batches of a segment in order, and judges what follows the last good one.</summary>
 internal sealed class SegmentReader
 {
-    private readonly byte[] _bytes;
+    private const int PieceBytes = 256 << 10;
+
     private readonly Guid _storeId;
+    private readonly long _length;
+
+    // The piece of the file that was read last. It grows to the largest batch.
+    private byte[] _buffer = [];
+    private (int Offset, int Length) _piece;
 
     public SegmentReader(Segment segment, Guid storeId)
     {
         Segment = segment;
         _storeId = storeId;
-        _bytes = new byte[segment.File.Length];
-        var read = segment.File.Read(0, _bytes);
-        if (read < _bytes.Length)
-        {
-            throw new IOException($"{segment.File.Path}: read {read} of {_bytes.Length} bytes.");
-        }
-
-        CheckHead(segment, storeId, _bytes);
+        _length = segment.File.Length;
+        CheckHead(segment, storeId, At(0, SegmentHeader.Size));
     }
 
     public Segment Segment { get; }
@@ -55,13 +55,14 @@ internal sealed class SegmentReader
     }
 
     /// <summary>Reads the batch with the given sequence, if it stands whole at <see cref="Offset"/>.</summary>
+    /// <remarks>The body is valid until the next call.</remarks>
     public bool TryRead(long sequence, out BatchHeader header, out ReadOnlySpan<byte> body)
     {
         body = default;
         IsTorn = false;
         if (!TryReadAt(Offset, out header, out var problem))
         {
-            IsTorn = Offset < _bytes.Length && BatchHeader.LooksLikeOneOf(_bytes.AsSpan(Offset), Segment.Id);
+            IsTorn = Offset < _length && BatchHeader.LooksLikeOneOf(At(Offset, BatchHeader.Size), Segment.Id);
             Problem = problem;
             return false;
         }
@@ -73,7 +74,7 @@ internal sealed class SegmentReader
         }
 
         Problem = null;
-        body = _bytes.AsSpan(Offset + BatchHeader.Size, header.BodyLength);
+        body = At(Offset + BatchHeader.Size, header.BodyLength);
         Offset += header.PaddedSize;
         return true;
     }
@@ -84,7 +85,7 @@ internal sealed class SegmentReader
     /// </summary>
     public (int Offset, long Sequence)? FindAtLeast(long sequence)
     {
-        for (var offset = Offset; offset <= _bytes.Length - BatchHeader.Size; offset += BatchHeader.Alignment)
+        for (var offset = Offset; offset <= _length - BatchHeader.Size; offset += BatchHeader.Alignment)
         {
             if (TryReadAt(offset, out var header, out _) && header.Sequence >= sequence)
             {
@@ -126,10 +127,29 @@ internal sealed class SegmentReader
     private static bool IsOf(in BatchHeader header, Segment segment, Guid storeId) =>
         header.Segment == segment.Id && header.Store == WalLog.TagOf(storeId);
 
+    // Fewer bytes at the end of the file.
+    private ReadOnlySpan<byte> At(int offset, int count)
+    {
+        count = (int)Math.Min(count, _length - offset);
+        if (offset < _piece.Offset || offset + count > _piece.Offset + _piece.Length)
+        {
+            var length = (int)Math.Min(Math.Max(count, PieceBytes), _length - offset);
+            _buffer = _buffer.Length < length ? new byte[length] : _buffer;
+            if (Segment.File.Read(offset, _buffer.AsSpan(0, length)) is var read && read < length)
+            {
+                throw new IOException($"{Segment.File.Path}: read {offset + read} of {_length} bytes.");
+            }
+
+            _piece = (offset, length);
+        }
+
+        return _buffer.AsSpan(offset - _piece.Offset, count);
+    }
+
     private bool TryReadAt(int offset, out BatchHeader header, out string? problem)
     {
         header = default;
-        if (offset > _bytes.Length - BatchHeader.Size || !BatchHeader.TryRead(_bytes.AsSpan(offset), out header))
+        if (offset > _length - BatchHeader.Size || !BatchHeader.TryRead(At(offset, BatchHeader.Size), out header))
         {
             problem = "no batch";
             return false;
@@ -141,16 +161,12 @@ internal sealed class SegmentReader
             return false;
         }
 
-        if (header.BodyLength < 0 || header.BodyLength > _bytes.Length - offset - BatchHeader.Size)
+        if (header.BodyLength < 0 || header.BodyLength > _length - offset - BatchHeader.Size)
         {
             problem = $"batch {header.Sequence} of {header.BodyLength} bytes, which is more than the file holds";
             return false;
         }
 
-        return BatchHeader.TryCheckBody(
-            in header,
-            _bytes.AsSpan(offset + BatchHeader.Size, header.BodyLength),
-            out problem
-        );
+        return BatchHeader.TryCheckBody(in header, At(offset + BatchHeader.Size, header.BodyLength), out problem);
     }
 }

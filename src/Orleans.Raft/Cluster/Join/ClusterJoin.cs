@@ -55,8 +55,10 @@ internal sealed partial class ClusterJoin(
     /// <summary>Waits until the silo belongs to a cluster and has stored that on its disk.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
+        // The first rounds often come a moment before this silo is in the membership table.
+        var pauses = new Backoff(settings.TickInterval / 5, settings.TickInterval * 5);
         var lines = new StartLogPolicy();
-        while (true)
+        for (var round = 0; ; round++)
         {
             var outcome = await _bootstrapper.AskRoundAsync();
             if (outcome.Genesis is { } genesis)
@@ -88,7 +90,7 @@ internal sealed partial class ClusterJoin(
                 LogWaits(level, settings.Silo, reason);
             }
 
-            await Task.Delay(settings.TickInterval * 5, settings.Time, stopping);
+            await Task.Delay(pauses.After(round), settings.Time, stopping);
         }
     }
 
@@ -143,7 +145,8 @@ internal sealed partial class ClusterJoin(
             ? $"The silo {settings.Silo} belongs to the Raft cluster {mine.Incarnation}, and silos of this Orleans "
                 + $"cluster to {theirs.Incarnation}. They hold different data under the same names. Was "
                 + "RaftOptions.InitialSilos empty on one of them, or another one? Both may be in use, so "
-                + "first check this silo's ClusterId, its membership table and the volume that it has mounted. If the two "
+                + "first check this silo's ClusterId, its membership table and the volume that it has mounted. "
+                + "If the two "
                 + "were meant to be one, move the directories of the one that you don't need aside."
             : await release;
     }
