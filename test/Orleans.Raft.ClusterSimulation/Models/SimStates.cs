@@ -2,7 +2,9 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.ClusterSimulation;
 
-/// <summary>An open state store. Writes are visible before they are durable, and may have to wait for the disk.</summary>
+/// <summary>
+/// An open state store. Writes are visible before they are durable, and may have to wait for the disk.
+/// </summary>
 internal sealed class SimStates(SimMachine machine)
     : IStateStore,
         IBackgroundRowReads,
@@ -66,8 +68,13 @@ internal sealed class SimStates(SimMachine machine)
         return _rows.OpenView(generation);
     }
 
-    public IStateView[] OpenViews(long[] generations)
+    public IStateView[] OpenViews(long[] generations, bool isCachedOnly)
     {
+        if (isCachedOnly && (IsSlow || AsideTime is not null))
+        {
+            throw new IOException("A row is not in the cache.");
+        }
+
         Snapshots++;
         _world.Count(RarePaths.JointRead);
         return [.. generations.Select(generation => new CountingView(this, _rows.OpenView(generation)))];

@@ -205,12 +205,12 @@ internal sealed partial class RocksStateStore
 
     public IStateView OpenBriefView(long generation) => OpenView(generation, isBrief: true);
 
-    public IStateView[] OpenViews(long[] generations)
+    public IStateView[] OpenViews(long[] generations, bool isCachedOnly)
     {
         var use = _gate.Enter();
         var number = _gaps.Number;
         var pending = PendingGeneration.Capture(generations, _overlay.Find, _database, out var snapshot);
-        var options = new ReadOptions().SetSnapshot(snapshot);
+        var options = new ReadOptions().SetSnapshot(snapshot).SetReadTier(isCachedOnly ? CacheTier : 0);
         return
         [
             .. generations.Select(
@@ -224,6 +224,9 @@ internal sealed partial class RocksStateStore
                         number,
                         at == generations.Length - 1 ? use : null
                     )
+                    {
+                        IsCachedOnly = isCachedOnly,
+                    }
             ),
         ];
     }
@@ -544,7 +547,9 @@ internal sealed partial class RocksStateStore
         }
     }
 
-    /// <summary>Like <see cref="ThrowIfDamaged"/>, but pauses and returns true if a new iterator may get further.</summary>
+    /// <summary>
+    /// Like <see cref="ThrowIfDamaged"/>, but pauses and returns true if a new iterator may get further.
+    /// </summary>
     private bool PauseIfOutOfFiles(Iterator iterator)
     {
         try

@@ -5,9 +5,9 @@ namespace Orleans.Raft.Storage.Engine;
 
 internal sealed partial class RocksStateStore
 {
-    // A snapshot keeps only the rows that it can see. An iterator also keeps every file and memtable that existed when it
-    // was created, even after compactions have replaced them. So a long scan continues with a new iterator on the same
-    // snapshot after this many bytes, or this long.
+    // A snapshot keeps only the rows that it can see. An iterator also keeps every file and memtable that existed when
+    // it was created, even after compactions have replaced them. So a long scan continues with a new iterator on the
+    // same snapshot after this many bytes, or this long.
     private const int IteratorBytes = 4 << 20;
     private const int CachedScanBytes = 256 << 10;
     private static readonly TimeSpan IteratorAge = TimeSpan.FromSeconds(5);
@@ -35,6 +35,9 @@ internal sealed partial class RocksStateStore
         private bool _bypassesCache;
         private AppliedState? _applied = pending?.Applied;
 
+        /// <summary>Whether a read that would need the disk throws RocksDB's own exception instead.</summary>
+        public bool IsCachedOnly { get; init; }
+
         public AppliedState Applied => _applied ?? ReadApplied();
 
         public void BypassCache()
@@ -52,8 +55,8 @@ internal sealed partial class RocksStateStore
         public byte[]? Get(ReadOnlySpan<byte> key)
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            return pending is not null && pending.TryGet(key, out var value)
-                ? value
+            return pending is not null && pending.TryGet(key, out var value) ? value
+                : IsCachedOnly ? GetCached(key)
                 : store.Get(generation, key, options);
         }
 
@@ -124,10 +127,7 @@ internal sealed partial class RocksStateStore
             using var use = store._gate.Enter();
             for (var isOver = false; !isOver; )
             {
-                var reading = new ReadOptions()
-                    .SetSnapshot(snapshot)
-                    .SetIterateLowerBound(first)
-                    .SetIterateUpperBound(end);
+                var reading = NewOptions().SetIterateLowerBound(first).SetIterateUpperBound(end);
                 using (var iterator = store._database.NewIterator(null, reading))
                 {
                     var began = Stopwatch.GetTimestamp();
@@ -140,7 +140,7 @@ internal sealed partial class RocksStateStore
                         yield return new StateRow(end[StateKeys.PrefixSize..], iterator.Value());
                     }
 
-                    isOver = !store.PauseIfOutOfFiles(iterator);
+                    isOver = !MustRepeat(iterator);
                 }
 
                 // The options own the bounds' native copies.
@@ -153,9 +153,9 @@ internal sealed partial class RocksStateStore
             using var use = store._gate.Enter();
 
             // Without the bound, a seek steps over all deleted rows up to the next live one, wherever that is.
-            // Snapshots, checksums and splits read everything once, and would push what others need out of the cache. So
-            // only the beginning of a scan fills it.
-            var reading = new ReadOptions().SetSnapshot(snapshot).SetIterateUpperBound(end).SetFillCache(fillsCache);
+            // Snapshots, checksums and splits read everything once, and would push what others need out of the cache.
+            // So only the beginning of a scan fills it.
+            var reading = NewOptions().SetIterateUpperBound(end).SetFillCache(fillsCache);
             var limit = fillsCache ? CachedScanBytes : IteratorBytes;
             for (var next = first; next is not null; limit = IteratorBytes, reading.SetFillCache(false))
             {
@@ -182,7 +182,7 @@ internal sealed partial class RocksStateStore
                     yield return new StateRow(key, value);
                 }
 
-                if (store.PauseIfOutOfFiles(iterator))
+                if (MustRepeat(iterator))
                 {
                     next = last is null ? start : [.. RowKey(last), 0];
                 }
@@ -190,6 +190,39 @@ internal sealed partial class RocksStateStore
 
             // The options own the bound's native copy.
             GC.KeepAlive(reading);
+        }
+
+        private ReadOptions NewOptions()
+        {
+            var reading = new ReadOptions().SetSnapshot(snapshot);
+            if (IsCachedOnly)
+            {
+                // Otherwise the last iterator on a compacted file would delete it.
+                Native.Instance.rocksdb_readoptions_set_background_purge_on_iterator_cleanup(reading.Handle, 1);
+                reading.SetReadTier(CacheTier);
+            }
+
+            return reading;
+        }
+
+        private byte[]? GetCached(ReadOnlySpan<byte> key)
+        {
+            var row = store._database.Get(RowKey(key.ToArray()), readOptions: options);
+            store._cache.OnLookup(hasReadFile: false);
+            store._reclaimer.OnRead();
+            return row;
+        }
+
+        // Throws if the iterator has ended with an error that waiting does not mend.
+        private bool MustRepeat(Iterator iterator)
+        {
+            if (IsCachedOnly)
+            {
+                Native.Instance.rocksdb_iter_get_error(iterator.Handle);
+                return false;
+            }
+
+            return store.PauseIfOutOfFiles(iterator);
         }
 
         private byte[] RowKey(ReadOnlyMemory<byte> key)

@@ -9,14 +9,15 @@ namespace Orleans.Raft.Hosting;
 /// <remarks>
 /// <para>
 /// A read needs two things: proof that the replica has applied every acknowledged write, and the rows. For the proof, a
-/// <b>round</b> sends an ordinary read with an empty query, the <b>probe</b>, to each of the groups. They leave together,
-/// so their Raft messages share the channels' batches. Reads that arrive during a round share the next one. A round
-/// costs more than a short query, so it lasts until its short queries have their rows, and more reads share each.
+/// <b>round</b> sends an ordinary read with an empty query, the <b>probe</b>, to each of the groups. They leave
+/// together, so their Raft messages share the channels' batches. Reads that arrive during a round share the next one. A
+/// round costs more than a short query, so it lasts until its short queries have their rows, and more reads share each.
 /// </para>
 /// <para>
 /// A group is <b>confirmed</b> if this silo's replica has answered its probe. The query then gets the rows of all
 /// confirmed groups from one snapshot of the store, and can decide across groups what it needs. The caller reads any
-/// other group by itself, which also finds another replica, or the error to report.
+/// other group by itself, which also finds another replica, or the error to report. A short query first tries the
+/// store's cache, on the thread that has confirmed it. Only what needs the disk goes to the store's threads.
 /// </para>
 /// </remarks>
 /// <param name="raft">The silo.</param>
@@ -24,6 +25,9 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
 {
     // Further reads go to their groups one by one, which reject them in an overload.
     private const int MaxOpen = 256;
+
+    // After a query has missed the cache, so many go to the store's threads at once.
+    private const int QueriesAfterMiss = 16;
 
     // A group without a majority must not delay the next round, nor a hanging disk the caller.
     private static readonly TimeSpan RoundLimit = TimeSpan.FromMilliseconds(50);
@@ -34,6 +38,7 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
     private Round? _next;
     private Task _latest = Task.CompletedTask;
     private int _open;
+    private int _skipsCache;
 
     /// <summary>Whether this silo's replica of a group is likely to take part.</summary>
     public static bool MayServe(GroupRuntime group) => group is { ReadsLocally: true, Replica.WholeRows: not null };
@@ -74,7 +79,7 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
                 .Where(static one => one.Rows is not null)
                 .ToArray();
             var rows = Array.ConvertAll(confirmed, static one => one.Rows);
-            var reading = StartAsync(rows, query);
+            var reading = StartAsync(rows, query, isShort);
             var hasEnded = await reading
                 .CompletesWithinAsync(DiskLimit, raft.Time, cancellationToken)
                 .ConfigureAwait(false);
@@ -99,7 +104,7 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
     }
 
     // The result is empty if the store can't answer.
-    private static Task<T?[]> StartAsync<T>(GenerationRows[] rows, Func<GenerationRows[], T?[]> query)
+    private Task<T?[]> StartAsync<T>(GenerationRows[] rows, Func<GenerationRows[], T?[]> query, bool isShort)
         where T : class
     {
         // A renewal of the data directory replaces the store.
@@ -110,22 +115,36 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
 
         if (rows[0].Store is not IBackgroundRowReads disk)
         {
-            return Task.Run(Read);
+            return Task.Run(() => Read(isCachedOnly: false));
+        }
+
+        // The count needs no lock: it is only a guess.
+        if (isShort && disk is IMultiViewStore && (_skipsCache = Math.Max(0, _skipsCache - 1)) == 0)
+        {
+            if (Read(isCachedOnly: true) is [_, ..] cached)
+            {
+                return Task.FromResult(cached);
+            }
+
+            _skipsCache = QueriesAfterMiss;
         }
 
         // On the store's threads, which are few, so that a hanging disk can't take those of the pool.
         var read = new TaskCompletionSource<T?[]>(TaskCreationOptions.RunContinuationsAsynchronously);
-        return disk.TryReadAside(() => read.SetResult(Read()), isUrgent: false) ? read.Task : Task.FromResult<T?[]>([]);
+        return disk.TryReadAside(() => read.SetResult(Read(isCachedOnly: false)), isUrgent: false)
+            ? read.Task
+            : Task.FromResult<T?[]>([]);
 
-        T?[] Read()
+        T?[] Read(bool isCachedOnly)
         {
             try
             {
-                return GenerationRows.AtOneMoment(rows, query);
+                return GenerationRows.AtOneMoment(rows, query, isCachedOnly);
             }
             catch (Exception)
             {
-                // The read of the single group meets the same error, and reports it or asks another replica.
+                // A row is not in the cache. Or the read of the single group meets the same error, and reports it or
+                // asks another replica.
                 return [];
             }
         }
@@ -156,27 +175,41 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
     // Only a round that has not begun proves something about the writes before this read.
     private Task<Dictionary<Replica, Task<bool>>> Join(List<OwnReplica> replicas, Task ended)
     {
+        Round round;
+        var isAlone = false;
         lock (_gate)
         {
+            round = _next ?? new Round();
             if (_next is null)
             {
-                // On the thread pool, because the round must not depend on the grain of its first caller.
-                var round = _next = new Round();
                 var previous = _latest;
-                _latest = Task.Run(() => RunAsync(round, previous));
+                _latest = round.Ended.Task;
+                isAlone = previous.IsCompleted && _open == 1;
+                if (!isAlone)
+                {
+                    // On the thread pool, because the round must not depend on the grain of its first caller.
+                    _next = round;
+                    _ = Task.Run(() => GatherAsync(round, previous));
+                }
             }
 
             foreach (var own in replicas)
             {
-                _next.Replicas.TryAdd(own.Replica, own);
+                round.Replicas.TryAdd(own.Replica, own);
             }
 
-            _next.Queries.Add(ended);
-            return _next.Probes.Task;
+            round.Queries.Add(ended);
         }
+
+        if (isAlone)
+        {
+            _ = RunAsync(round);
+        }
+
+        return round.Probes.Task;
     }
 
-    private async Task RunAsync(Round round, Task previous)
+    private async Task GatherAsync(Round round, Task previous)
     {
         await previous.CompletesWithinAsync(RoundLimit, raft.Time, CancellationToken.None).ConfigureAwait(false);
 
@@ -187,12 +220,18 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
             _next = null;
         }
 
+        await RunAsync(round).ConfigureAwait(false);
+    }
+
+    private async Task RunAsync(Round round)
+    {
         var probes = round.Replicas.ToDictionary(static one => one.Key, static one => ProbeAsync(one.Value));
         round.Probes.SetResult(probes);
         await ((Task)Task.WhenAll(probes.Values)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Task.WhenAll(round.Queries)
             .CompletesWithinAsync(RowsLimit, raft.Time, CancellationToken.None)
             .ConfigureAwait(false);
+        round.Ended.SetResult();
     }
 
     /// <summary>This silo's replica of a group, and the group's place among those of a read.</summary>
@@ -201,6 +240,8 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
     private sealed class Round
     {
         public Dictionary<Replica, OwnReplica> Replicas { get; } = [];
+
+        public TaskCompletionSource Ended { get; } = new();
 
         /// <summary>Each completes when a query no longer holds the next round up.</summary>
         public List<Task> Queries { get; } = [];

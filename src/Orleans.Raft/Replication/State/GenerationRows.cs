@@ -40,10 +40,14 @@ internal sealed class GenerationRows(
     }
 
     /// <summary>Runs a query on the rows of several replicas in one store, each of which are of one moment.</summary>
-    public static T AtOneMoment<T>(GenerationRows[] all, Func<GenerationRows[], T> query)
+    public static T AtOneMoment<T>(GenerationRows[] all, Func<GenerationRows[], T> query, bool isCachedOnly = false)
     {
         var steady = Array.ConvertAll(all, static rows => rows.LatestStableRows);
-        var views = IMultiViewStore.Open(all[0].Store, Array.ConvertAll(all, static rows => rows.Generation));
+        var views = IMultiViewStore.Open(
+            all[0].Store,
+            Array.ConvertAll(all, static rows => rows.Generation),
+            isCachedOnly
+        );
         try
         {
             return query([.. all.Select((rows, at) => rows.In(views[at], steady[at]))]);
@@ -104,7 +108,9 @@ internal sealed class GenerationRows(
     /// <summary>A metadata row of this replica only, or null.</summary>
     public byte[]? GetMetadata(ReadOnlySpan<byte> key) => store.Get(generation, StateKeys.OfLocal(key));
 
-    /// <summary>Deletes the metadata rows whose keys begin alike. Those are deleted that are there at the call.</summary>
+    /// <summary>
+    /// Deletes the metadata rows whose keys begin alike. Those are deleted that are there at the call.
+    /// </summary>
     public async ValueTask DeleteChangeRecordsAsync(byte[] prefix)
     {
         var first = StateKeys.OfLocal(prefix);

@@ -13,6 +13,32 @@ public sealed class JointViewTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
+    [Fact]
+    public async Task A_view_of_the_cache_throws_for_rows_on_the_disk_instead_of_leaving_them_out()
+    {
+        var id = Guid.NewGuid();
+        await using (var first = RocksStateStore.Open(_directory.Path, id, new RaftEngineOptions()))
+        {
+            var batch = new StateBatch(first, 1);
+            batch.Put([5], [6]);
+            await first.WriteAsync(batch);
+            await first.FlushAsync(default);
+        }
+
+        await using var store = RocksStateStore.Open(_directory.Path, id, new RaftEngineOptions());
+        Func<IStateView, byte>[] reads =
+        [
+            static view => view.Get([5])![0],
+            static view => view.Scan(new byte[] { 1 }, new byte[] { 9 }).Single().Value[0],
+            static view => IBackwardView.Scan(view, new byte[] { 1 }, new byte[] { 9 }).Single().Value[0],
+        ];
+        using var cached = store.OpenViews([1], isCachedOnly: true)[0];
+        Assert.All(reads, read => Assert.Throws<RocksDbSharp.RocksDbException>(() => read(cached)));
+
+        using var whole = store.OpenViews([1], isCachedOnly: false)[0];
+        Assert.All(reads, read => Assert.Equal((6, 6), (read(whole), read(cached))));
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
