@@ -125,6 +125,8 @@ internal sealed partial class Participant<T>
     public async Task ConfirmAsync(Guid id)
     {
         await LoadedAsync();
+        var mayWait = !_busy.HasPassed && (_isLazy || (!_isDirty && _nextRound is null));
+        _busy = Deadline.After(2 * ConfirmationDelay, time);
         if (Find(id) is { } own)
         {
             // It has got this state's vote, so those before it have committed too, or are leftovers without events.
@@ -135,7 +137,7 @@ internal sealed partial class Participant<T>
         }
 
         // Also if it is unknown: another activation may have prepared it.
-        if (!await RoundAsync(mustWrite: false))
+        if (!await RoundAsync(mustWrite: false, mayWait && _isDirty && _confirmedEvents is []))
         {
             throw new RaftUnavailableException($"The state {record.Id} has not stored a commit. {Obstacle}");
         }

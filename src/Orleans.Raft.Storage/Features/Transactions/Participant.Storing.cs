@@ -12,6 +12,9 @@ internal sealed partial class Participant<T>
     // They vote one after another, so more of them would only make each write larger.
     private const int MaxStoredChanges = 3;
 
+    // No caller waits until a confirmation is stored, so a busy state stores it with its next change.
+    private static readonly TimeSpan ConfirmationDelay = TimeSpan.FromMilliseconds(25);
+
     private static readonly Backoff Retries = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(1));
 
     /// <summary>Reads the record, and takes up the transactions that it has open.</summary>
@@ -48,6 +51,7 @@ internal sealed partial class Participant<T>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         _isDirty |= _collection is not null;
+        _isLazy = false;
         Advance();
         await _waits.UntilAsync(() => !_isWorking, Tick).CompletesWithinAsync(Tick, time, cancellationToken);
         _isStopped = true;
@@ -56,7 +60,7 @@ internal sealed partial class Participant<T>
     }
 
     // Whether a round that begins after this call succeeds, without the record being read again before it.
-    private Task<bool> RoundAsync(bool mustWrite)
+    private Task<bool> RoundAsync(bool mustWrite, bool mayWait = false)
     {
         if (_isStopped || !_isLoaded)
         {
@@ -65,11 +69,28 @@ internal sealed partial class Participant<T>
 
         var round = _nextRound ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
         _mustWrite |= mustWrite;
+        if (mayWait && !_isLazy)
+        {
+            HurryLaterAsync(round).Ignore();
+        }
+
+        _isLazy = mayWait;
         Advance();
         return round.Task;
     }
 
-    private bool HasWork => !_isStopped && (!_isLoaded || _isDirty || _nextRound is not null || NewChanges().Any());
+    private async Task HurryLaterAsync(TaskCompletionSource<bool> round)
+    {
+        await Task.Delay(ConfirmationDelay, time);
+        if (_nextRound == round)
+        {
+            _isLazy = false;
+            Advance();
+        }
+    }
+
+    private bool HasWork =>
+        !_isStopped && (!_isLoaded || (!_isLazy && (_isDirty || _nextRound is not null)) || NewChanges().Any());
 
     private void Work()
     {
@@ -148,6 +169,7 @@ internal sealed partial class Participant<T>
         var isAlone = changes is [var only] && (_queue is [] || only == _queue[0]);
         _nextRound = null;
         _mustWrite = false;
+        _isLazy = false;
         try
         {
             await (
@@ -300,5 +322,6 @@ internal sealed partial class Participant<T>
         _isLoaded = false;
         _isDirty = false;
         _isCareful = false;
+        _isLazy = false;
     }
 }

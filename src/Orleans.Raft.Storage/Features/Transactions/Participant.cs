@@ -75,6 +75,12 @@ internal sealed partial class Participant<T>(
     // Whether the record lacks an outcome that is known here.
     private bool _isDirty;
 
+    // Whether only confirmations wait for a round, which may then wait a moment for a change to store.
+    private bool _isLazy;
+
+    // A confirmation that comes before this time shows that the state is busy.
+    private Deadline _busy = Deadline.After(TimeSpan.Zero, time);
+
     // Whether a write with several changes was refused, so that they must be tried one by one.
     private bool _isCareful;
     private bool _isLoaded;
