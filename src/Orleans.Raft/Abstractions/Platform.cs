@@ -3,7 +3,9 @@ using System.Security.Cryptography;
 
 namespace Orleans.Raft;
 
-/// <summary>What the process gives the library, and what differs from run to run: chance, real time and threads.</summary>
+/// <summary>
+/// What the process gives the library, and what differs from run to run: chance, real time and threads.
+/// </summary>
 /// <remarks>
 /// The simulation runs many silos on one thread, and a seed must determine all that they do. It gives each of them a
 /// platform of its own, and makes that one current while the silo runs. So the simulated layers take these things from
@@ -32,26 +34,31 @@ internal class Platform
     public virtual int HintsPerSample => 64;
 
     /// <summary>
-    /// The bound of a page or a step, which is a constant in real silos. The simulation lowers it alike for all its silos,
-    /// so that its few rows reach the bound.
+    /// The bound of a page or a step, which is a constant in real silos. The simulation lowers it alike for all its
+    /// silos, so that its few rows reach the bound.
     /// </summary>
     public virtual int Limit(int constant) => constant;
 
     /// <summary>The last time that no thread of the process ran; default if there was none.</summary>
     public virtual ProcessPause LastPause => PauseMeter.Last;
 
-    /// <summary>Whether the process has <see cref="ProcessorMeter">lacked processor time</see> in the last seconds.</summary>
+    /// <summary>
+    /// Whether the process has <see cref="ProcessorMeter">lacked processor time</see> in the last seconds.
+    /// </summary>
     public virtual bool LacksProcessors => PauseMeter.LacksProcessors;
 
     /// <summary>Whether it has worked in the last moment, and has had a processor to spare.</summary>
     public virtual bool HasSpareProcessor => PauseMeter.HasSpareProcessor;
 
+    /// <summary>Whether the processors of the whole machine have had hardly any idle time in the last second.</summary>
+    public virtual bool IsMachineBusy => PauseMeter.IsMachineBusy;
+
     /// <summary>The processors that the process may use.</summary>
     public virtual int Processors => Environment.ProcessorCount;
 
     /// <summary>
-    /// A clock for how long code runs without waiting. It is not <see cref="Time"/>, which in the simulation stands still
-    /// meanwhile.
+    /// A clock for how long code runs without waiting. It is not <see cref="Time"/>, which in the simulation stands
+    /// still meanwhile.
     /// </summary>
     public virtual TimeSpan WorkTime => Stopwatch.GetElapsedTime(0);
 
@@ -61,13 +68,17 @@ internal class Platform
     /// <summary>Such an identity with the UUID version 7.</summary>
     public virtual Guid NewGuidVersion7() => Guid.CreateVersion7();
 
-    /// <summary>A number from the operating system's generator, for values that other processes must not repeat.</summary>
+    /// <summary>
+    /// A number from the operating system's generator, for values that other processes must not repeat.
+    /// </summary>
     public virtual ulong NewNumber() => NewSecureNumber();
 
     /// <summary>A number that this process has not had before, from 1 on.</summary>
     public ulong NextSerial() => (ulong)Interlocked.Increment(ref _serial);
 
-    /// <summary>Runs work that may wait for the disk, without occupying a thread of the pool if another can start.</summary>
+    /// <summary>
+    /// Runs work that may wait for the disk, without occupying a thread of the pool if another can start.
+    /// </summary>
     public virtual Task<T> RunOnOwnThread<T>(Func<T> work)
     {
         try
@@ -86,7 +97,8 @@ internal class Platform
 
     private static ulong NewSecureNumber() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
-    // A thread that only sleeps needs no thread of the pool, so it wakes late only if the whole process has stood still.
+    // A thread that only sleeps needs no thread of the pool, so it wakes late only if the whole process has stood
+    // still.
     private static class PauseMeter
     {
         private static readonly TimeSpan Sleep = TimeSpan.FromMilliseconds(250);
@@ -94,6 +106,7 @@ internal class Platform
         private static readonly Lock Gate = new();
         private static volatile bool _lacksProcessors;
         private static volatile bool _hasSpareProcessor;
+        private static volatile bool _isMachineBusy;
         private static (long At, TimeSpan Collecting) _woke = (Stopwatch.GetTimestamp(), GC.GetTotalPauseDuration());
         private static (long End, TimeSpan Length, bool IsCollection) _last;
 
@@ -102,6 +115,8 @@ internal class Platform
         public static bool LacksProcessors => _lacksProcessors;
 
         public static bool HasSpareProcessor => _hasSpareProcessor;
+
+        public static bool IsMachineBusy => _isMachineBusy;
 
         // After a pause, the reader may run before that thread.
         public static ProcessPause Last
@@ -137,6 +152,7 @@ internal class Platform
                 }
 
                 (var isShort, _hasSpareProcessor) = processors.Measure(elapsed);
+                _isMachineBusy = processors.IsMachineBusy;
                 sinceShort = isShort ? TimeSpan.Zero : sinceShort + Sleep;
                 _lacksProcessors = sinceShort < ShortageMemory;
             }

@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace Orleans.Raft;
 
-/// <summary>Finds out whether the process wants more processor time than it gets. One thread calls it at intervals.</summary>
+/// <summary>
+/// Finds out whether the process wants more processor time than it gets. One thread calls it at intervals.
+/// </summary>
 /// <remarks>
 /// That is so if the process keeps its processors busy, or the garbage collector stops it for much of the time. But a
 /// process that shares its machine, or has a quota, can be short while it uses little. Linux shows that as the time for
@@ -13,14 +15,20 @@ internal sealed class ProcessorMeter
     private TimeSpan _used = Environment.CpuUsage.TotalTime;
     private TimeSpan _collecting = GC.GetTotalPauseDuration();
     private TimeSpan? _ready;
+    private (long Idle, long All) _machine;
+
+    /// <summary>
+    /// Whether the machine was idle for less than a fifth of the last second. False where that is not known.
+    /// </summary>
+    public bool IsMachineBusy { get; private set; }
 
     /// <summary>The decision. Each figure is a multiple of the time that has passed.</summary>
     public static bool IsShort(double used, double collecting, double? ready, int processors) =>
         used >= 0.8 * processors || collecting >= 0.25 || ready >= Math.Max(1, used);
 
     /// <summary>
-    /// Whether a further thread of a process at work would have had a processor to itself. Where the waiting time is not
-    /// known, a process that gets little processor time may be starved.
+    /// Whether a further thread of a process at work would have had a processor to itself. Where the waiting time is
+    /// not known, a process that gets little processor time may be starved.
     /// </summary>
     public static bool HasSpare(double used, double collecting, double? ready, int processors) =>
         used <= processors - 1 && collecting < 0.25 && (ready is null ? used >= 0.6 : ready <= Math.Max(0.1, used / 4));
@@ -40,10 +48,39 @@ internal sealed class ProcessorMeter
         var usedShare = (_used - used) / elapsed;
         var collectingShare = (_collecting - collecting) / elapsed;
         var readyShare = (_ready - ready) / elapsed;
+        IsMachineBusy = OperatingSystem.IsLinux() && usedShare >= 0.05 && MeasureMachine();
         return (
             IsShort(usedShare, collectingShare, readyShare, Environment.ProcessorCount),
             HasSpare(usedShare, collectingShare, readyShare, Environment.ProcessorCount)
         );
+    }
+
+    // The first line has the times of all processors in hundredths of a second. The fourth and fifth are idle times.
+    private bool MeasureMachine()
+    {
+        try
+        {
+            var times = File.ReadLines("/proc/stat")
+                .First()
+                .Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..9]
+                .Select(static time => long.Parse(time, CultureInfo.InvariantCulture))
+                .ToArray();
+            var passed = times.Sum() - _machine.All;
+            if (passed < 100 * Environment.ProcessorCount)
+            {
+                return IsMachineBusy;
+            }
+
+            var idle = times[3] + times[4] - _machine.Idle;
+            _machine = (times[3] + times[4], times.Sum());
+            return idle < passed / 5;
+        }
+        catch (Exception exception)
+            when (exception is IOException or UnauthorizedAccessException or OutOfMemoryException)
+        {
+            // The process may not see the machine, or lacks descriptors or memory.
+            return false;
+        }
     }
 
     private static TimeSpan? ReadReadyTime()

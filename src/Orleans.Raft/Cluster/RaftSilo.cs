@@ -631,13 +631,21 @@ internal sealed partial class RaftSilo
 
     private LeaderBalancer NewBalancer(TimeSpan interval)
     {
-        var preferred = new PreferredLeaderGroups(_settings, Catalog, Groups, Channels, Peers, _stalls, () =>
-            IsInService
-            && Progress is { Refusal: null, Damage: null }
-            && !Disk.IsStalled
-            && !Load.IsBehind
-            && !Links.HasCuts
-            && !Links.IsAvoided
+        var preferred = new PreferredLeaderGroups(
+            _settings,
+            Catalog,
+            Groups,
+            Channels,
+            Peers,
+            _stalls,
+            Load.Gathering,
+            () =>
+                IsInService
+                && Progress is { Refusal: null, Damage: null }
+                && !Disk.IsStalled
+                && !Load.IsBehind
+                && !Links.HasCuts
+                && !Links.IsAvoided
         );
         return new LeaderBalancer(preferred, _settings.Clock, interval);
     }

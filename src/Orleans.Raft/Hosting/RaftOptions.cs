@@ -141,15 +141,17 @@ public sealed class RaftOptions
     public long MaxGroupBytes { get; set; } = 4L << 30;
 
     /// <summary>
-    /// How often the replicas of each group are compared, and each silo checks its files. A silo reads at most 16 MiB per
-    /// second for both. The value of the silo that leads <c>$meta/0</c> applies to the comparisons. Nothing is checked
-    /// while <see cref="Autopilot"/> is <c>Off</c>, and damage is repaired only while it is <c>On</c>. Reloaded with the
-    /// configuration.
+    /// How often the replicas of each group are compared, and each silo checks its files. A silo reads at most 16 MiB
+    /// per second for both. The value of the silo that leads <c>$meta/0</c> applies to the comparisons. Nothing is
+    /// checked while <see cref="Autopilot"/> is <c>Off</c>, and damage is repaired only while it is <c>On</c>. Reloaded
+    /// with the configuration.
     /// </summary>
     /// <value>1 day; 1 s to 365 days.</value>
     public TimeSpan AuditInterval { get; set; } = TimeSpan.FromDays(1);
 
-    /// <summary>Keeps the replicas in memory, but not a voter's table. Danger: a silo that stops has lost its replicas.</summary>
+    /// <summary>
+    /// Keeps the replicas in memory, but not a voter's table. Danger: a silo that stops has lost its replicas.
+    /// </summary>
     /// <value>False.</value>
     public bool InMemory { get; set; }
 
@@ -211,17 +213,17 @@ public sealed class RaftOptions
     public bool Hibernation { get; set; } = true;
 
     /// <summary>
-    /// The leaders on this silo compare the ETag of a write for all replicas, which then need not read the stored state.
-    /// If false, each replica compares it. The results are the same, and silos may differ in this option.
+    /// The leaders on this silo compare the ETag of a write for all replicas, which then need not read the stored
+    /// state. If false, each replica compares it. The results are the same, and silos may differ in this option.
     /// </summary>
     /// <value>True.</value>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public bool CheckWritesOnce { get; set; } = true;
 
     /// <summary>
-    /// After a failure, silos request the leadership of the groups of which they are the first choice, one group at a
-    /// time, so that each leads its share again. Leadership that was moved by hand is requested back after a while,
-    /// too: turn this off to place leaders by hand.
+    /// Whether silos move leaders: so that each leads its share again after a failure, and onto one silo while the
+    /// cluster is busy and that silo has room. Leadership that was moved by hand is requested back after a while, too:
+    /// turn this off to place leaders by hand.
     /// </summary>
     /// <value>True.</value>
     [EditorBrowsable(EditorBrowsableState.Never)]
@@ -236,8 +238,8 @@ public sealed class RaftOptions
     public TimeSpan LeaderBalancingInterval { get; set; } = DefaultLeaderBalancingInterval;
 
     /// <summary>
-    /// How long a write or a read may take, elections included, before its caller gets an error. In a burst, it may take
-    /// as long as its caller waits, provided that a majority of its group runs.
+    /// How long a write or a read may take, elections included, before its caller gets an error. In a burst, it may
+    /// take as long as its caller waits, provided that a majority of its group runs.
     /// </summary>
     /// <value>10 s; 1 s to 5 min. Keep it below the caller's own response timeout.</value>
     public TimeSpan RequestTimeout { get; set; } = DefaultRequestTimeout;
@@ -329,8 +331,8 @@ public sealed class RaftOptions
     /// <summary>
     /// Keeps the cluster at the data formats that it has, so that all silos can go back to the previous release of
     /// Orleans.Raft. Set it together with the new release. Features that need a new format wait for
-    /// <c>orleans-raft upgrade finish</c>, or <c>IRaftManagementGrain.FinishUpgradeAsync</c>. The option does not keep the
-    /// formats of a release before 0.5.0.
+    /// <c>orleans-raft upgrade finish</c>, or <c>IRaftManagementGrain.FinishUpgradeAsync</c>. The option does not keep
+    /// the formats of a release before 0.5.0.
     /// </summary>
     /// <value>False: the formats change when the last silo has been upgraded.</value>
     public bool HoldUpgrade { get; set; }

@@ -42,6 +42,8 @@ internal sealed class SimProcess : Platform
 
     public override bool LacksProcessors => HasBusyProcessors;
 
+    public override bool IsMachineBusy => HasBusyProcessors;
+
     public override bool HasSpareProcessor =>
         !HasBusyProcessors && ProcessorMeter.HasSpare(Cores.Used, collecting: 0, ready: null, Cores.Count);
 

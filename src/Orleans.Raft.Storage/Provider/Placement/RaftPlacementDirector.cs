@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// <summary>
 /// Chooses among the silos that have the grain's class and provider: the silo that Orleans' placement hint names, else
 /// the silo of the last known leader, else any. A wrong guess of the leader costs a hop and nothing else, so no silo is
-/// called and nothing is waited for.
+/// called and nothing is waited for. Grains do not follow leaders that gather on one silo.
 /// </summary>
 internal sealed class RaftPlacementDirector(
     IFeatureHost raft,
@@ -65,10 +65,10 @@ internal sealed class RaftPlacementDirector(
 
         var router = _routers.GetOrAdd(placement.ProviderName, RouterOf);
         var location = await router.LocateAsync(grain, placement.StateName, CancellationToken.None);
-        return
-            raft.TryFind(location.Group.Id, out var runtime)
+        return raft.PlaceGrain(location.Group.Id) is { } spread ? raft.Peers.FindActive(spread)
+            : raft.TryFind(location.Group.Id, out var runtime)
             && runtime.Descriptor.SiloOf(runtime.Client.Leader) is { } silo
-            ? raft.Peers.FindActive(silo)
+                ? raft.Peers.FindActive(silo)
             : null;
     }
 }

@@ -11,7 +11,8 @@ namespace Orleans.Raft.Cluster;
 /// </summary>
 /// <remarks>
 /// A process that has just started runs code that is not optimized yet, and a slow leader slows down the callers of all
-/// silos. So under load, a new silo takes a part of its groups in each round, and skips every other round while it is strained.
+/// silos. So under load, a new silo takes a part of its groups in each round, and skips every other round while it is
+/// strained.
 /// </remarks>
 internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock clock, TimeSpan interval)
 {
@@ -24,8 +25,9 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
     private const int WarmUpParts = 6;
     private const int WarmUpIntervals = 24;
 
-    private readonly Dictionary<RaftGroupId, LeadershipRequest> _requests = [];
     private readonly TimeSpan _warmAt = clock.Now + (interval * WarmUpIntervals);
+    private Dictionary<RaftGroupId, LeadershipRequest> _requests = [];
+    private bool _hasLooked;
     private bool _hasSkipped;
     private object? _plan;
     private TimeSpan _since;
@@ -90,9 +92,15 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
     {
         var views = port.Look();
         var now = clock.Now;
+        var known = _requests;
+        _requests = [];
         foreach (var view in views)
         {
-            var leadershipRequest = _requests.GetValueOrDefault(view.Group);
+            // What the silo gave away while another was the first choice says nothing against it.
+            var leadershipRequest = known.GetValueOrDefault(
+                view.Group,
+                new(_hasLooked ? view.GivenAwayTerm : 0, 0, default)
+            );
             _requests[view.Group] = leadershipRequest with { GivenAwayTerm = view.GivenAwayTerm };
             if (leadershipRequest.GivenAwayTerm != view.GivenAwayTerm)
             {
@@ -100,6 +108,7 @@ internal sealed class LeaderBalancer(ILeaderBalancingPort port, IReplicaClock cl
             }
         }
 
+        _hasLooked = true;
         return views
             .Where(view => !view.Leads && view.CanAsk && view.WhyNot is null && now >= _requests[view.Group].NotBefore)
             .OrderBy(view => view.Group, RaftGroupId.Order)

@@ -7,9 +7,9 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// Measures how far this silo's disk and state store are behind, for the channels to announce
-/// (docs/monitoring.md#overload). If a majority is in debt, <see cref="Admission"/> slows the callers down. If this silo
-/// alone is, its groups go on at full speed, and so it must not lead them: a leader answers a command only when it has
-/// applied it.
+/// (docs/monitoring.md#overload). If a majority is in debt, <see cref="Admission"/> slows the callers down. If this
+/// silo alone is, its groups go on at full speed, and so it must not lead them: a leader answers a command only when it
+/// has applied it.
 /// </summary>
 /// <param name="settings">This silo.</param>
 /// <param name="states">Its state store.</param>
@@ -46,6 +46,9 @@ internal sealed partial class LoadMonitor(
 
     /// <summary>The load as of the last tick.</summary>
     public SiloLoad Own { get; private set; }
+
+    /// <summary>Decides whether leaders gather on one silo.</summary>
+    public LeaderGathering Gathering { get; } = new(settings, groups, channels);
 
     /// <summary>Finds out whether this silo's callers suffer.</summary>
     public CallerLatencyMonitor Callers { get; } = new(settings.Clock.Now);
@@ -90,9 +93,12 @@ internal sealed partial class LoadMonitor(
         _diskWait = status.OldestPendingAge > remembered ? status.OldestPendingAge : remembered;
         var isWaiting = _diskWait >= settings.ElectionTimeout / 10;
         WatchCallers(now, isCrowded);
+        Gathering.OnTick(now);
         Own = new SiloLoad((int)_debt, isWaiting ? (int)Math.Min(_diskWait.TotalMilliseconds, int.MaxValue) : 0)
         {
             Restraint = Callers.Restraint,
+            Gathering = Gathering.Wish,
+            IsMachineBusy = Platform.Current is { IsMachineBusy: true, HasSpareProcessor: false },
         };
 
         _stalledSince = Own.Debt >= SiloLoad.MostDebt ? _stalledSince ?? now : null;
@@ -147,7 +153,8 @@ internal sealed partial class LoadMonitor(
         var isStopped = _wait >= 2 * settings.ElectionTimeout;
         var most = SiloLoad.MostDebt - (isStopped ? 1 : SuccessorsLead);
 
-        // The ends of a cut link would hand the groups back, and a slow leader is better than one that callers can't reach.
+        // The ends of a cut link would hand the groups back, and a slow leader is better than one that callers can't
+        // reach.
         var count =
             IsBridge() && !isStopped
                 ? 0

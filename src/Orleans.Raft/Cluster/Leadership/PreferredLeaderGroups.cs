@@ -15,6 +15,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="channels">Knows which silos answer.</param>
 /// <param name="peers">Sends requests to the leaders.</param>
 /// <param name="stalls">Knows how long the silo's work waits.</param>
+/// <param name="gathering">May put other first choices in place of the catalog's.</param>
 /// <param name="mayLead">Whether this silo is well enough to ask for leadership.</param>
 internal sealed partial class PreferredLeaderGroups(
     RaftSiloSettings settings,
@@ -23,11 +24,12 @@ internal sealed partial class PreferredLeaderGroups(
     ChannelHub channels,
     PeerClient peers,
     StallMonitor stalls,
+    LeaderGathering gathering,
     Func<bool> mayLead
 ) : ILeaderBalancingPort
 {
     private readonly CallMeter _calls = new(groups, settings.Clock);
-    private PlanOf? _plan;
+    private HashSet<RaftGroupId>? _plan;
 
     /// <inheritdoc/>
     public bool IsStrained => stalls.Delay > settings.ElectionTimeout / 50;
@@ -42,19 +44,14 @@ internal sealed partial class PreferredLeaderGroups(
                 return null;
             }
 
-            if (_plan is not { } plan || !ReferenceEquals(plan.Catalog, current))
-            {
-                var preferred = LeaderPlan
-                    .Of(current)
-                    .Where(choice => choice.Value == settings.Silo)
-                    .Select(choice => choice.Key)
-                    .ToHashSet();
+            var preferred = gathering
+                .PlanOf(current)
+                .Where(choice => choice.Value == settings.Silo)
+                .Select(choice => choice.Key)
+                .ToHashSet();
 
-                // Keeps the old set if the groups are the same, so that the balancer sees no new plan.
-                _plan = new PlanOf(current, _plan?.Groups.SetEquals(preferred) == true ? _plan.Groups : preferred);
-            }
-
-            return _plan.Groups;
+            // Keeps the old set if the groups are the same, so that the balancer sees no new plan.
+            return _plan = _plan?.SetEquals(preferred) is true ? _plan : preferred;
         }
     }
 
@@ -65,7 +62,7 @@ internal sealed partial class PreferredLeaderGroups(
     public IReadOnlyCollection<PreferredGroupView> Look()
     {
         var views = new List<PreferredGroupView>();
-        foreach (var id in _plan!.Groups)
+        foreach (var id in _plan!)
         {
             if (groups.TryFind(id, out var group) && group.Replica is { } replica)
             {
@@ -139,6 +136,4 @@ internal sealed partial class PreferredLeaderGroups(
             + "{Result}."
     )]
     private static partial void LogLeaderClaimed(ILogger logger, RaftGroupId group, string silo, string result);
-
-    private sealed record PlanOf(Catalog Catalog, HashSet<RaftGroupId> Groups);
 }

@@ -42,6 +42,9 @@ internal sealed class FeatureHost(LocalRaft raft, SiloDirectory silos, WorkMonit
 
     public string? Shortage => raft.Opened.Shared.Store.GetStatus().Shortage;
 
+    public string? PlaceGrain(RaftGroupId group) =>
+        Catalog is { } known ? raft.Opened.Load.Gathering.PlaceGrain(known, group) : null;
+
     public bool Leads(RaftGroupId group) =>
         raft.TryFind(group, out var runtime) && runtime.Replica is { IsLeader: true };
 

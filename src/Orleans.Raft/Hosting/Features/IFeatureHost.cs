@@ -59,6 +59,9 @@ internal interface IFeatureHost
     /// <summary>Whether this silo leads a group now, roughly.</summary>
     bool Leads(RaftGroupId group);
 
+    /// <inheritdoc cref="LeaderGathering.PlaceGrain" path="/summary"/>
+    string? PlaceGrain(RaftGroupId group);
+
     /// <summary>
     /// What this silo knows of a group, if anything. For its replica, use a <see cref="LocalReplica"/>.
     /// </summary>

@@ -17,10 +17,10 @@ namespace Orleans.Raft.Replication;
 /// <para>
 /// <b>Receipts.</b> Batches are numbered, and none is answered. The header of every batch in the other direction says
 /// which numbers have arrived, so this class also writes the receipts for the peer (<see cref="ReceivedBatches"/>). A
-/// batch is <em>open</em> until its receipt comes (<see cref="InFlightBatches"/>). The first few open batches let the peer
-/// wait for a batch of its own, or for its next tick. A further or a large one asks for its receipt at once, and frames
-/// that come meanwhile share the next batch. So a quiet channel adds no delay, and a busy one makes few calls. More
-/// batches may be open to a peer at a <see cref="Replication.NetworkDelay"/>.
+/// batch is <em>open</em> until its receipt comes (<see cref="InFlightBatches"/>). The first few open batches let the
+/// peer wait for a batch of its own, or for its next tick. A further or a large one asks for its receipt at once, and
+/// frames that come meanwhile share the next batch. So a quiet channel adds no delay, and a busy one makes few calls.
+/// More batches may be open to a peer at a <see cref="Replication.NetworkDelay"/>.
 /// </para>
 /// <para>
 /// <b>Two states.</b> A channel starts <em>broken</em>: it refuses entries, and sends only empty batches
@@ -118,6 +118,9 @@ internal sealed class ChannelSender
 
     /// <summary>Frames that were refused, lost with a break, or addressed to an incarnation that is over.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
+
+    /// <summary>The bytes of all batches so far.</summary>
+    public long SentBytes { get; private set; }
 
     /// <summary>The number of its present session. Read on the channels' scheduler.</summary>
     public long Session => _open.Session;
@@ -234,7 +237,9 @@ internal sealed class ChannelSender
     private TimeSpan IdleInterval =>
         _peerPhase == SiloShutdownPhase.Running ? _settings.IdleInterval * _stretch : _settings.BeatInterval;
 
-    /// <summary>The next tick sends a heartbeat, whenever the last batch left, unless heartbeats are stretched.</summary>
+    /// <summary>
+    /// The next tick sends a heartbeat, whenever the last batch left, unless heartbeats are stretched.
+    /// </summary>
     public void MakeHeartbeatDue()
     {
         lock (_gate)
@@ -290,7 +295,8 @@ internal sealed class ChannelSender
             ForgetOverduePart_Locked(now);
             SeeAddress_Locked(hasAddress);
 
-            // A peer that is declared dead is to be given up soon, and each change of a silo's load is to be known soon.
+            // A peer that is declared dead is to be given up soon, and each change of a silo's load is to be known
+            // soon.
             _stretch = stretch > 1 && hasAddress && _peerLoad.KeepsUp && _settings.Load().KeepsUp ? stretch : 1;
             if (
                 _received.OnTick()
@@ -317,7 +323,8 @@ internal sealed class ChannelSender
     /// <summary>Takes the head of a batch of the peer. Runs on the endpoint's scheduler.</summary>
     /// <param name="header">The head.</param>
     /// <param name="isRefused">The batch was meant for another incarnation of this silo.</param>
-    /// <param name="shortOf">The result of <see cref="RestoredCopyDetector"/> on the peer, which batches to it carry.</param>
+    /// <param name="shortOf">The result of <see cref="RestoredCopyDetector"/> on the peer, which batches to it
+    /// carry.</param>
     public void OnBatch(in ChannelHeader header, bool isRefused, long shortOf = 0)
     {
         var incarnation = new StoreIdentity(header.FromStore, header.FromOpenCounter);
@@ -641,6 +648,7 @@ internal sealed class ChannelSender
         {
             var bytes = BatchBytes.Of(header, items);
             _settings.Metrics.BatchSent(_peer, items.Length, bytes.Length);
+            SentBytes += bytes.Length;
             _transport.Send(_peer, bytes);
         }
         catch (Exception exception)

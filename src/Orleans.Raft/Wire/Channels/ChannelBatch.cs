@@ -93,8 +93,27 @@ internal readonly record struct SiloLoad(int Debt, int DiskWait)
     /// <summary>How much the silo's callers need background work to slow down; 0 if not at all.</summary>
     public int Restraint { get; init; }
 
+    /// <summary>What the silo says to leaders that gather on one silo.</summary>
+    public Gathering Gathering { get; init; }
+
+    /// <summary>Whether the silo's machine has hardly any idle time, and the silo no processor to spare.</summary>
+    public bool IsMachineBusy { get; init; }
+
     /// <summary>Whether the disk and the state store keep up.</summary>
     public bool KeepsUp => Debt == 0 && DiskWait == 0;
+}
+
+/// <summary>What a silo says to leaders that gather on one silo. Numbers are on the wire.</summary>
+internal enum Gathering
+{
+    /// <summary>They must be spread.</summary>
+    Refused = 0,
+
+    /// <summary>The silo has no need of it.</summary>
+    Accepted = 1,
+
+    /// <summary>The silo has had many calls lately.</summary>
+    Wanted = 2,
 }
 
 /// <summary>What an item is. Numbers are on the wire.</summary>

@@ -108,6 +108,8 @@ internal static class ChannelCodec
         writer.OptionalNumber(25, header.FromLoad.Debt);
         writer.OptionalNumber(26, header.FromLoad.DiskWait);
         writer.OptionalNumber(27, header.FromLoad.Restraint);
+        writer.OptionalNumber(28, (int)header.FromLoad.Gathering);
+        writer.OptionalNumber(29, header.FromLoad.IsMachineBusy ? 1 : 0);
         foreach (ref readonly var item in items)
         {
             writer.Nested(ItemsField, (header, item), WriteItem);
@@ -223,6 +225,11 @@ internal static class ChannelCodec
                 {
                     FromLoad = header.FromLoad with { Restraint = reader.Number(SiloLoad.MostRestraint) },
                 },
+                28 => header with
+                {
+                    FromLoad = header.FromLoad with { Gathering = (Gathering)reader.Number((int)Gathering.Wanted) },
+                },
+                29 => header with { FromLoad = header.FromLoad with { IsMachineBusy = reader.Boolean() } },
                 _ => header,
             };
             log = reader.Field switch
