@@ -169,7 +169,8 @@ public sealed partial class RaftNode
             // The peer answers the read once it has applied that index, so it needs the commit index now. Usually the
             // heartbeat that confirmed the read has carried it.
             peer.AwaitCommit(read.Index);
-            if (MustSendCommit(peer))
+            peer.IsReading = true;
+            if (MustSendCommit(peer) || (peer.IsHeldBack && peer.Next <= read.Index))
             {
                 TrySendAppend(peer, mayBeEmpty: true);
             }
@@ -285,7 +286,7 @@ public sealed partial class RaftNode
         // resumes.
         peer.IsRecentlyActive = true;
         peer.IsFlowPaused = false;
-        if (peer.Match < _log.LastIndex || peer.State is ProgressState.Probe)
+        if ((peer.Match < _log.LastIndex && !WaitsForRun(peer)) || peer.State is ProgressState.Probe)
         {
             TrySendAppend(peer, mayBeEmpty: true);
         }

@@ -7,6 +7,30 @@ namespace Orleans.Raft.Core;
 /// <content>The leader's side of the log: sending, acknowledgements, commit (Raft §5.3, §5.4.2, §7).</content>
 public sealed partial class RaftNode
 {
+    /// <summary>The progress of all members. It means something only on a leader.</summary>
+    internal ReadOnlySpan<PeerProgress> Peers => _tracker.Peers;
+
+    /// <summary>The followers that make a quorum with the leader; all while the members change.</summary>
+    internal int FollowersNeeded =>
+        _tracker.Config.Voters is { Outgoing.Count: 0 } voters && voters.Contains(Id) && _pendingConfIndex <= Committed
+            ? voters.Incoming.Count / 2
+            : int.MaxValue;
+
+    /// <summary>
+    /// Lets a leader keep new entries from a follower until this is called again, or the follower needs them for a read
+    /// or to take over. To the protocol this looks like a slow link. Needs CoalesceAppends.
+    /// </summary>
+    internal void HoldBack(PeerProgress peer, bool isHeld)
+    {
+        var isReleased = peer.IsHeldBack && !isHeld;
+        peer.IsHeldBack = isHeld;
+        while (isReleased && !_isBroadcastDue && TrySendAppend(peer, mayBeEmpty: false)) { }
+    }
+
+    private bool WaitsForRun(PeerProgress peer) =>
+        peer is { IsHeldBack: true, State: ProgressState.Replicate, IsReading: false, LacksAwaitedCommit: false }
+        && peer.Id != _transferee;
+
     /// <summary>
     /// Sends new entries, or a new commit index, to all members. By default it sends at once, since a write waits for
     /// the round trip. With CoalesceAppends it sends once per Ready, which adds no delay if the host handles a burst of
@@ -55,7 +79,7 @@ public sealed partial class RaftNode
         for (var i = 0; i < _tracker.Count; i++)
         {
             var peer = _tracker.At(i);
-            if (peer.Id != Id)
+            if (peer.Id != Id && !WaitsForRun(peer))
             {
                 // The first message may be empty if the peer needs the new commit index.
                 var isFirst = MustSendCommit(peer);
@@ -267,7 +291,7 @@ public sealed partial class RaftNode
         }
 
         // The window may have room for several messages now.
-        while (!_isBroadcastDue && TrySendAppend(peer, mayBeEmpty: false)) { }
+        while (!_isBroadcastDue && !WaitsForRun(peer) && TrySendAppend(peer, mayBeEmpty: false)) { }
 
         if (peer.Id == _transferee && peer.Match == _log.LastIndex)
         {

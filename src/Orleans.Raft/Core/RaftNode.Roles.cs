@@ -70,6 +70,11 @@ public sealed partial class RaftNode
             Leader == Id && _provenLeader == Id,
             $"it leads, and knows another leader of the term: {_provenLeader} and {this}"
         );
+        foreach (var peer in _tracker.Peers)
+        {
+            peer.IsReading = false;
+        }
+
         _heartbeatElapsed++;
         _electionElapsed++;
         if (_electionElapsed >= _config.ElectionTicks)

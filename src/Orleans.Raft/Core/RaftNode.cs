@@ -190,6 +190,7 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
             {
                 canDefer &=
                     peer.Id == Id
+                    || WaitsForRun(peer)
                     || (peer.State is ProgressState.Replicate && peer.Next > LastIndex && !MustSendCommit(peer));
             }
 

@@ -61,6 +61,12 @@ internal sealed class PeerProgress
     /// <summary>A probe is out, or the window is full: wait for an answer or a heartbeat's answer.</summary>
     public bool IsFlowPaused { get; internal set; }
 
+    /// <summary>The host wants new entries to wait for a run (<see cref="RaftNode.HoldBack"/>).</summary>
+    public bool IsHeldBack { get; internal set; }
+
+    /// <summary>Has asked for a read index since the last tick, and so is likely to need its entries soon.</summary>
+    public bool IsReading { get; internal set; }
+
     /// <summary>Latest round of heartbeats that it answered in this term.</summary>
     public long AnsweredRound { get; private set; }
 
@@ -308,6 +314,7 @@ internal sealed class PeerProgress
     {
         State = state;
         IsFlowPaused = false;
+        IsHeldBack = false;
         PendingSnapshot = 0;
         _window = int.MaxValue;
         _inflights.Reset();

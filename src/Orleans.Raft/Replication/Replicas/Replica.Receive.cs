@@ -3,7 +3,8 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Replication;
 
-/// <content>What other silos send: each item is checked, and passed to the node or to the part that it is for.</content>
+/// <content>What other silos send: each item is checked, and passed to the node or to the part that it is
+/// for.</content>
 internal sealed partial class Replica
 {
     private void OnItem(string silo, in ChannelItem item)
@@ -77,7 +78,8 @@ internal sealed partial class Replica
             Silo.OnEntriesLost(
                 Group,
                 Id,
-                $"the leader of {Group} has its acknowledgement of entry {message.Commit}, and its log ends at {Node.LastIndex}"
+                $"the leader of {Group} has its acknowledgement of entry {message.Commit}, and its log ends "
+                    + $"at {Node.LastIndex}"
             );
         }
     }
@@ -140,7 +142,8 @@ internal sealed partial class Replica
 
         if (message.Type == MessageType.MsgApp && Silo.Store.IsFull && !FullDiskPolicy.IsNeededToLead(message))
         {
-            // Back-pressure stops admission, never the loop (docs/safety/liveness.md#back-pressure); the leader repeats.
+            // Back-pressure stops admission, never the loop (docs/safety/liveness.md#back-pressure); the leader
+            // repeats.
             FullDiskPolicy.Report(_context, peer);
             return;
         }
@@ -155,7 +158,12 @@ internal sealed partial class Replica
             }
         }
 
+        var isOutrun = FollowerRuns.IsOutrun(message, Node);
         Node.Step(message, _context.Now);
         Node.Recycle(message);
+        if (isOutrun && _context.Ticks - _leaderContactTick >= _context.Settings.Node.ElectionTicks)
+        {
+            Node.Campaign(_context.Now);
+        }
     }
 }

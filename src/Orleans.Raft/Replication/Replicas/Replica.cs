@@ -172,7 +172,8 @@ internal sealed partial class Replica : IReplicaLoop
     }
 
     /// <summary>
-    /// Posts a tick. Ticks that pile up are capped: a replica that was stalled must not storm (docs/safety/liveness.md#ticks).
+    /// Posts a tick. Ticks that pile up are capped: a replica that was stalled must not storm
+    /// (docs/safety/liveness.md#ticks).
     /// </summary>
     public void PostTick()
     {
@@ -274,6 +275,7 @@ internal sealed partial class Replica : IReplicaLoop
         {
             // Finished entries and read rounds make room for those that gathered meanwhile.
             _tasks?.Proposals.Propose();
+            _tasks?.Proposals.Runs.Decide();
             _tasks?.Reads.StartRound();
             ProcessReady();
         } while (_tasks is { Reads.MayStartRound: true } or { Proposals.MayPropose: true });

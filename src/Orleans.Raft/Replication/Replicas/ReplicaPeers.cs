@@ -17,6 +17,15 @@ internal sealed class ReplicaPeer(ReplicaId id, string silo)
     /// <summary>The last Ready of which the channel refused entries for it.</summary>
     public long RefusedIn { get; set; }
 
+    /// <summary>How soon its silo acknowledges entries; null until a leader has asked.</summary>
+    public FollowerPace? Pace { get; set; }
+
+    /// <summary>Whether the leader has a majority without it (<see cref="FollowerRuns"/>).</summary>
+    public bool IsSpare { get; set; }
+
+    /// <summary>The entry whose round trip is being timed; default if there is none.</summary>
+    public (long Index, TimeSpan Since) Timed { get; set; }
+
     /// <summary>Its last report of a full disk (<see cref="FullDiskPolicy"/>).</summary>
     public string? Shortage { get; set; }
 

@@ -54,6 +54,9 @@ internal sealed class ReplicaProposals(
     // Last index and time of what is proposed and not committed; kept only while commit latencies are observed.
     private readonly Queue<(long Index, TimeSpan At)> _proposedAt = new();
 
+    /// <summary>Decides which followers get the entries at once.</summary>
+    public FollowerRuns Runs { get; } = new(context);
+
     /// <summary>True when nothing is held and nothing is left to answer.</summary>
     public bool IsEmpty =>
         _held.Count == 0 && _registrations.Count == 0 && _answers.Values.All(static batch => batch.Answers.Count == 0);
@@ -73,7 +76,7 @@ internal sealed class ReplicaProposals(
                 _openEntries.Dequeue();
             }
 
-            return _openEntries.Count - MaxOpenEntries is var beyond
+            return _openEntries.Count - Window is var beyond
                 && (
                     beyond < 0
                     || MayAddFullEntry
@@ -81,6 +84,10 @@ internal sealed class ReplicaProposals(
                 );
         }
     }
+
+    // Where processors are scarce, a second open entry would only take their time from the first.
+    private int Window =>
+        Runs.IsBusy && context.Outlet.NetworkDelay.Places == 0 && Platform.Current.IsMachineBusy ? 1 : MaxOpenEntries;
 
     // The open bytes are limited too: a transfer of leadership fails unless a follower gets them within a timeout.
     private bool MayAddFullEntry =>
@@ -269,7 +276,8 @@ internal sealed class ReplicaProposals(
         context.TrySend(silo, ReplicaId.None, ChannelItemKind.Refusal, ClientCodec.Encode(body));
     }
 
-    // Decoded before it is proposed: what cannot be read must not get into the log (docs/safety/commands.md#feature-levels).
+    // Decoded before it is proposed: what cannot be read must not get into the log
+    // (docs/safety/commands.md#feature-levels).
     private bool TryDecode(string? silo, ReadOnlyMemory<byte> data, out CommandBatch batch)
     {
         batch = default;
@@ -321,6 +329,7 @@ internal sealed class ReplicaProposals(
         {
             _openEntries.Enqueue((context.Node.LastIndex, data.Length));
             _lastEntryAt = context.Now;
+            Runs.OnProposed(data.Length);
             context.Silo.Metrics.EntryProposed(context.Group.Name, gathered.Sum(static part => part.Commands.Count));
             return;
         }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Wire;
 
@@ -32,8 +33,8 @@ internal sealed record SiloSettings
     public long MaxLogBytes { get; set; } = 256 << 20;
 
     /// <summary>
-    /// Entries up to which a log grows, within <see cref="MaxLogBytes"/>, to keep what a member of its group lacks. Each
-    /// takes memory in the log's index. 0 keeps only <see cref="TailEntries"/>.
+    /// Entries up to which a log grows, within <see cref="MaxLogBytes"/>, to keep what a member of its group lacks.
+    /// Each takes memory in the log's index. 0 keeps only <see cref="TailEntries"/>.
     /// </summary>
     public long MaxHeldEntries { get; set; }
 
@@ -45,6 +46,9 @@ internal sealed record SiloSettings
 
     /// <summary>The limits that the silo's snapshots share.</summary>
     public SnapshotTraffic Snapshots { get; init; } = new(limit: 2, long.MaxValue);
+
+    /// <summary>How soon the other silos acknowledge entries, by their names.</summary>
+    public ConcurrentDictionary<string, FollowerPace> Paces { get; } = new(StringComparer.Ordinal);
 
     /// <summary>The level at which a change of role is logged now.</summary>
     public Func<LogLevel> ElectionLevel { get; set; } = static () => LogLevel.Debug;
