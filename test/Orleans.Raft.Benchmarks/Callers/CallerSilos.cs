@@ -23,13 +23,18 @@ internal static class CallerSilos
         ["raft-compressed"] = ("Packing", "Compress"),
     };
 
-    public static SiloRig Prepare(BenchmarkArguments arguments, string[] stores, IEnumerable<StorageSettings> others)
+    public static SiloRig Prepare(
+        BenchmarkArguments arguments,
+        string[] stores,
+        IEnumerable<StorageSettings> others,
+        string benchmark = "callers"
+    )
     {
         var log = arguments.Option("--log");
         var rig = new SiloRig(text => File.AppendAllText(log ?? "/dev/null", text), arguments.DataDirectory)
         {
             Program = typeof(CallerSilos).Assembly.Location,
-            Arguments = $"callers {IBenchmark.ChildFlag}",
+            Arguments = $"{benchmark} {IBenchmark.ChildFlag}",
             Variables = { ["DOTNET_TC_QuickJit"] = "1", ["DOTNET_TieredPGO"] = "1" },
         };
         foreach (var (name, (option, value)) in Variants.IntersectBy(stores, static one => one.Key))
@@ -79,12 +84,13 @@ internal static class CallerSilos
     }
 
     /// <summary>Runs one silo until its input ends.</summary>
-    public static async Task ServeAsync()
+    public static async Task ServeAsync(Action<ISiloBuilder>? configure = null)
     {
         var builder = Host.CreateApplicationBuilder();
         builder.UseOrleans(silo =>
         {
             silo.Services.AddSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>();
+            configure?.Invoke(silo);
             silo.AddLogStorageBasedLogConsistencyProvider();
             foreach (var store in builder.Configuration.GetSection("Stores").GetChildren())
             {
