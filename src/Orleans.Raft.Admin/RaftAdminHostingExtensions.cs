@@ -90,7 +90,9 @@ public static class RaftAdminHostingExtensions
     public static ISiloBuilder AddRaftAdmin(this ISiloBuilder builder, Action<RaftAdminOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.AddRaft().Services.AddHostedService<AdminServer>();
+
+        // A silo whose last provider was removed must still open its data directory, so that the groups can be dropped.
+        builder.AddRaft().AddRaftEngine().Services.AddHostedService<AdminServer>();
         return configure is null ? builder : builder.Configure(configure);
     }
 }

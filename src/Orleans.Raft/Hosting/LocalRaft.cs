@@ -150,8 +150,8 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     }
 
     /// <summary>
-    /// What is wrong in this silo, and the health status of the cluster by the findings of a survey. The status, the check
-    /// <c>raft</c> and the gauge behind the alerts all show this result.
+    /// What is wrong in this silo, and the health status of the cluster by the findings of a survey. The status, the
+    /// check <c>raft</c> and the gauge behind the alerts all show this result.
     /// </summary>
     public RaftHealth Judge(ReplicaFindings cluster)
     {
@@ -249,8 +249,8 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     {
         if (
             !_options.InMemory
-            && FallbackEngine.Find<ILogStoreFactory>(_services) is IDataDirectories engine
-            && ReferenceEquals(engine, FallbackEngine.Find<IStateStoreFactory>(_services))
+            && _services.GetService<ILogStoreFactory>() is IDataDirectories engine
+            && ReferenceEquals(engine, _services.GetService<IStateStoreFactory>())
         )
         {
             _settings = _settings with { Files = engine.At(StoreSettings) };
@@ -336,10 +336,8 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
     private async Task OpenStoresAsync(CancellationToken cancellationToken)
     {
         var directory = StoreSettings;
-        var logs = _options.InMemory ? new MemoryLogStoreFactory() : FallbackEngine.Find<ILogStoreFactory>(_services)!;
-        var states = _options.InMemory
-            ? new MemoryStateStoreFactory()
-            : FallbackEngine.Find<IStateStoreFactory>(_services);
+        var logs = _options.InMemory ? new MemoryLogStoreFactory() : _services.GetRequiredService<ILogStoreFactory>();
+        var states = _options.InMemory ? new MemoryStateStoreFactory() : _services.GetService<IStateStoreFactory>();
         var store = await logs.OpenAsync(directory, cancellationToken);
         IStateStore stateStore;
         try

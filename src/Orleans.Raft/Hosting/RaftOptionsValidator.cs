@@ -12,8 +12,7 @@ internal sealed class RaftOptionsValidator(
     IEnumerable<RaftGroupFamily> families,
     IEnumerable<ILogStoreFactory> stores,
     ClusteringVoters? voters = null,
-    MistypedSettings? mistyped = null,
-    FallbackEngine? remaining = null
+    MistypedSettings? mistyped = null
 ) : IConfigurationValidator
 {
     /// <inheritdoc/>
@@ -42,13 +41,15 @@ internal sealed class RaftOptionsValidator(
         ValidateNames(value);
         ValidateFamilies();
         ValidateDirectory(value);
-        if (!value.InMemory && !stores.Any() && remaining is not { Exists: true })
+        if (!value.InMemory && !stores.Any())
         {
+            var remedy = families.Any()
+                ? "Add the package Orleans.Raft.Storage and call siloBuilder.AddRaftEngine(), or set "
+                    + "RaftOptions.InMemory to true and lose everything when the silo stops."
+                : "If you have removed the last provider, call siloBuilder.AddRaftEngine() in its place. If you need "
+                    + "nothing of Raft any more, remove all its calls.";
             throw new OrleansConfigurationException(
-                "RaftOptions.InMemory is false and no storage engine is registered. Add the package "
-                    + "Orleans.Raft.Storage and call "
-                    + "siloBuilder.AddRaftEngine(), or set RaftOptions.InMemory to true and lose everything when the "
-                    + "silo stops."
+                $"RaftOptions.InMemory is false and no storage engine is registered. {remedy}"
             );
         }
     }

@@ -47,7 +47,6 @@ public static class RaftServiceCollectionExtensions
             RaftSettings.Of(provider.GetRequiredService<IOptions<RaftOptions>>().Value, provider)
         );
         services.AddTransient<ISiloLinks, EndpointPeers>();
-        services.AddSingleton<FallbackEngine>();
         services.AddSingleton<LocalRaft>();
         services.AddFeatureHost();
         services.AddSingleton<RaftHost>();

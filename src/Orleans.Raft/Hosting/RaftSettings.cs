@@ -79,7 +79,7 @@ internal static class RaftSettings
             // An entry that fits no message would never get from its leader's log into another one's.
             MaxEntryBytes = Math.Min(options.MaxEntryBytes, maxRequestBytes / 2),
             WindowBytes = window,
-            Compacts = options.InMemory || FallbackEngine.Find<IStateStoreFactory>(services) is not null,
+            Compacts = options.InMemory || services.GetService<IStateStoreFactory>() is not null,
             CompactionEntries = options.CompactionEntries,
             TailEntries = options.CompactionTailEntries,
             HasConfiguredTail = options.CompactionTailEntries > RaftOptions.DefaultCompactionTailEntries,
@@ -114,8 +114,8 @@ internal static class RaftSettings
             Inspect = family.Inspect,
         };
 
-    // An entry takes up to 48 bytes in the log's index, so this is a twentieth of the memory. A silo that keeps its logs
-    // in memory returns without them, and numbers of entries that the user has chosen are not exceeded.
+    // An entry takes up to 48 bytes in the log's index, so this is a twentieth of the memory. A silo that keeps its
+    // logs in memory returns without them, and numbers of entries that the user has chosen are not exceeded.
     private static long HeldEntries(RaftOptions options) =>
         options
             is {

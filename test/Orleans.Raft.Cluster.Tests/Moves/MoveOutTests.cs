@@ -8,7 +8,9 @@ using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
 
-/// <summary>The steps in docs/migration.md move states that have always been in Raft to Orleans' memory storage.</summary>
+/// <summary>
+/// The steps in docs/migration.md move states that have always been in Raft to Orleans' memory storage.
+/// </summary>
 [Trait("Pace", "Light")]
 public sealed class MoveOutTests
 {
@@ -88,30 +90,37 @@ public sealed class MoveOutTests
     public async Task A_silo_whose_last_provider_is_removed_opens_its_data_directory()
     {
         using var data = new TemporaryDirectory();
-        var hasProvider = true;
+        Action<ISiloBuilder> add = AddProvider;
         await using var silos = new SiloSet(1, (orleans, _) =>
-        {
-            orleans.AddRaft(raft => (raft.InitialSilos, raft.DataDirectory) = (SiloSet.Names(1), data.Path));
-            if (hasProvider)
-            {
-                orleans.AddRaftGrainStorage("shop", static (RaftGrainStorageOptions options) =>
-                    (options.Groups, options.ReplicationFactor) = (1, 1)
-                );
-            }
-        });
+            add(orleans.AddRaft(raft => (raft.InitialSilos, raft.DataDirectory) = (SiloSet.Names(1), data.Path)))
+        );
         await silos.StartAsync(0);
         await silos.BecomeWholeAsync("shop");
         await Basket().AddAsync("tea");
-        foreach (var next in (bool[])[false, true])
+        await silos.StopAsync(0);
+
+        add = static _ => { };
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => silos.StartAsync(0));
+        Assert.Contains("call siloBuilder.AddRaftEngine() in its place", refusal.Message, StringComparison.Ordinal);
+        foreach (
+            var next in (Action<ISiloBuilder>[])[static one => one.AddRaftEngine(), static one => one.AddRaftAdmin()]
+        )
         {
-            hasProvider = next;
-            await silos.StopAsync(0);
+            add = next;
             await silos.StartAsync(0);
+            await silos.StopAsync(0);
         }
 
+        add = AddProvider;
+        await silos.StartAsync(0);
         await silos.BecomeWholeAsync("shop");
         Assert.Equal(1, await Basket().CountAsync());
 
         IBasketGrain Basket() => silos[0].GetRequiredService<IGrainFactory>().GetGrain<IBasketGrain>("a");
+
+        static void AddProvider(ISiloBuilder orleans) =>
+            orleans.AddRaftGrainStorage("shop", static (RaftGrainStorageOptions options) =>
+                (options.Groups, options.ReplicationFactor) = (1, 1)
+            );
     }
 }

@@ -62,29 +62,17 @@ public static class RaftEngineHostingExtensions
             ));
         }
 
-        services.TryAddSingleton(static provider =>
-            Create(provider, provider.GetRequiredService<IOptions<RaftEngineOptions>>().Value)
-        );
+        services.TryAddSingleton(static provider => new StorageEngine(
+            provider.GetRequiredService<IOptions<RaftEngineOptions>>().Value,
+            SiloTime.Of(provider)
+        )
+        {
+            KeepsBallast = true,
+        });
         services.TryAddSingleton<ILogStoreFactory>(static provider => provider.GetRequiredService<StorageEngine>());
         services.TryAddSingleton<IStateStoreFactory>(static provider => provider.GetRequiredService<StorageEngine>());
         return services;
     }
-
-    /// <summary>Called by name from <c>FallbackEngine</c>.</summary>
-    internal static StorageEngine CreateUnregistered(IServiceProvider services)
-    {
-        var options = new RaftEngineOptions();
-        SectionOf(services)?.WithoutNulls().Bind(options);
-        foreach (var inCode in services.GetServices<IConfigureOptions<RaftEngineOptions>>())
-        {
-            inCode.Configure(options);
-        }
-
-        return Create(services, options);
-    }
-
-    private static StorageEngine Create(IServiceProvider services, RaftEngineOptions options) =>
-        new(options, SiloTime.Of(services)) { KeepsBallast = true };
 
     private static IConfigurationSection? SectionOf(IServiceProvider services) =>
         services.GetService<IConfiguration>()?.GetSection(Section);
