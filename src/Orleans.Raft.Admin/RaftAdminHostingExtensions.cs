@@ -36,7 +36,8 @@ public static class RaftAdminHostingExtensions
         if (services.GetService<LocalRaft>() is null)
         {
             throw new OrleansConfigurationException(
-                "MapRaftAdmin needs a silo with Raft in the same host. Call UseOrleans, and add a Raft provider such as "
+                "MapRaftAdmin needs a silo with Raft in the same host. Call UseOrleans, and add a Raft "
+                    + "provider such as "
                     + "AddRaftGrainStorage. Orleans clients cannot serve the console."
             );
         }

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Cluster;
 /// limit them.
 /// </para>
 /// <para>
-/// Nothing about this is stored. Each silo announces a <see cref="Gathering">wish</see> on its channels, and leaders
+/// Nothing about this is stored. Each silo announces a <see cref="Gathering">stance</see> on its channels, and leaders
 /// gather while one silo wants that and none refuses. They gather on the silo that leads most of them already, so that
 /// a restarted silo takes nothing back. Otherwise they follow the <see cref="LeaderPlan"/>, which spreads them.
 /// </para>
@@ -57,14 +57,14 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
     private int _crowdedFor;
     private int _refusals;
 
-    /// <summary>This silo's wish.</summary>
-    public Gathering Wish { get; private set; }
+    /// <summary>This silo's stance.</summary>
+    public Gathering Stance { get; private set; }
 
     /// <summary>Whether leaders are to gather now.</summary>
     private bool IsOn =>
-        Announced().Select(static load => load.Gathering).Append(Wish).ToArray() is var wishes
-        && wishes.Contains(Gathering.Wanted)
-        && !wishes.Contains(Gathering.Refused);
+        Announced().Select(static load => load.Gathering).Append(Stance).ToArray() is var stances
+        && stances.Contains(Gathering.Wanted)
+        && !stances.Contains(Gathering.Refused);
 
     /// <summary>The first choices that hold now.</summary>
     public IReadOnlyDictionary<RaftGroupId, string> PlanOf(Catalog catalog)
@@ -94,7 +94,7 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
         return _wasOnLately ? SpreadOf(catalog).GetValueOrDefault(group) : null;
     }
 
-    /// <summary>Renews the wish once a second. Called with each tick.</summary>
+    /// <summary>Renews the stance once a second. Called with each tick.</summary>
     public void OnTick(TimeSpan now)
     {
         if (now - _last.At is var elapsed && elapsed < Second)
@@ -135,7 +135,7 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
             settings.LeaderBalancingInterval is null
             || (_placesGrains && channels.NetworkDelay.Places > 0)
             || (now < _busyUntil && groups.Replicas.Any(static replica => replica.ExceedsCache));
-        Wish =
+        Stance =
             needsSpread || now < _refusesUntil ? Gathering.Refused
             : now < _busyUntil ? Gathering.Wanted
             : Gathering.Accepted;

@@ -97,7 +97,7 @@ internal sealed partial class LoadMonitor(
         Own = new SiloLoad((int)_debt, isWaiting ? (int)Math.Min(_diskWait.TotalMilliseconds, int.MaxValue) : 0)
         {
             Restraint = Callers.Restraint,
-            Gathering = Gathering.Wish,
+            Gathering = Gathering.Stance,
             IsMachineBusy = Platform.Current is { IsMachineBusy: true, HasSpareProcessor: false },
         };
 
