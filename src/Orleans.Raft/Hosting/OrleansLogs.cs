@@ -13,7 +13,7 @@ namespace Orleans.Raft.Hosting;
 /// </summary>
 internal sealed class OrleansLogs(ILoggerFactory inner) : ILoggerFactory
 {
-    private static readonly string[] Subjects = ["{OriginalFormat}", "ProviderName", "StateName"];
+    private static readonly string[] Subjects = ["{OriginalFormat}", "ProviderName", "StateName", "PipelineName"];
 
     private readonly ConcurrentDictionary<string, SummarizingLogger> _loggers = new();
 
@@ -61,6 +61,7 @@ internal sealed class OrleansLogs(ILoggerFactory inner) : ILoggerFactory
                 categoryName,
                 mayRepeat: null
             ),
+            ["Polly"] => Summarized(categoryName, mayRepeat: null),
             _ => inner.CreateLogger(categoryName),
         };
 
@@ -82,11 +83,15 @@ internal sealed class OrleansLogs(ILoggerFactory inner) : ILoggerFactory
         || exception.GetType().Namespace?.Split('.') is ["Orleans", ..];
 
     private SummarizingLogger Summarized(string category, Func<EventId, LogLevel, bool>? mayRepeat) =>
-        _loggers.GetOrAdd(category, _ =>
-            new(inner.CreateLogger(category), Platform.Current.Time, Subjects, mayRepeat)
+        _loggers.GetOrAdd(category, _ => new(inner.CreateLogger(category), Platform.Current.Time, Subjects, mayRepeat)
             {
                 TellsErrorsApart = true,
-                Covers = IsOfOutage,
-            }
-        );
+                // Orleans retries with Polly, and so may the application.
+                Covers = (subject, exception) =>
+                    IsOfOutage(exception)
+                    && (
+                        category is not "Polly"
+                        || subject.Split('\n').Any(static one => one.StartsWith("Orleans.", StringComparison.Ordinal))
+                    ),
+            });
 }

@@ -34,8 +34,8 @@ internal sealed partial class SummarizingLogger(
     /// <summary>Whether lines of one event are also counted separately if their exceptions differ in type.</summary>
     public bool TellsErrorsApart { get; init; }
 
-    /// <summary>Chooses the lines that are summarized by their exceptions; null for all.</summary>
-    public Func<Exception?, bool>? Covers { get; init; }
+    /// <summary>Chooses the lines that are summarized by their subjects and exceptions; null for all.</summary>
+    public Func<string, Exception?, bool>? Covers { get; init; }
 
     /// <inheritdoc/>
     public IDisposable? BeginScope<TState>(TState state)
@@ -55,7 +55,7 @@ internal sealed partial class SummarizingLogger(
     {
         var isRepeat =
             (mayRepeat?.Invoke(eventId, logLevel) ?? logLevel is LogLevel.Warning or LogLevel.Error)
-            && Covers?.Invoke(exception) is not false
+            && Covers?.Invoke(SubjectOf(state), exception) is not false
             && CountRepeat(
                 new Kind(
                     eventId.Id,

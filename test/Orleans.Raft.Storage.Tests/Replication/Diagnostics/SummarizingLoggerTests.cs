@@ -61,11 +61,14 @@ public sealed partial class SummarizingLoggerTests : IDisposable
     [InlineData("Orleans.Raft.Storage.States.RaftGrainStorage", 1, true, 100)]
     [InlineData("Orleans.Runtime.MembershipService.MembershipTableManager", 1, true, 100)]
     [InlineData("Shop.CartGrain", 1, true, 100)]
+    [InlineData("Polly", 3, true, 2, "Orleans.Placement")]
+    [InlineData("Polly", 3, true, 100, "Payments")]
     public void Of_other_categories_only_what_Orleans_repeats_in_an_outage_is_summarized(
         string category,
         int id,
         bool isOutage,
-        int lines
+        int lines,
+        string pipeline = ""
     )
     {
         using (var silo = new ServiceCollection().AddSingleton<ILoggerFactory>(_lines).AddRaft().BuildServiceProvider())
@@ -74,7 +77,8 @@ public sealed partial class SummarizingLoggerTests : IDisposable
             Exception error = isOutage ? new RaftUnavailableException("No leader.") : new FormatException();
             for (var call = 0; call < 100; call++)
             {
-                logger.Log(LogLevel.Error, new(id), call, error, static (number, _) => $"Call {number} has failed.");
+                KeyValuePair<string, object?>[] values = [new("PipelineName", pipeline)];
+                logger.Log(LogLevel.Error, new(id), values, error, static (_, _) => "A call has failed.");
             }
         }
 
