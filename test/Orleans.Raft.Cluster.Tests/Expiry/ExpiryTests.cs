@@ -64,7 +64,10 @@ public sealed class ExpiryTests : IAsyncLifetime
         await Until.AsyncTrue(CountAsync, static counts => counts == (Many + 1, 1, Many + 2));
         Assert.True(await ActivationFindsAsync("0"));
         await _scene.ExpectAsync("status", 1, "Expiry is paused, because an operator has paused it.");
-        await _scene.ExpectAsync("status", 1, "Work     backup-sweep", "index-check");
+        await Until.AsyncTrue(
+            () => _scene.ExpectAsync("status", 1, "index-check"),
+            static run => run.Output.Contains("Work     backup-sweep", StringComparison.Ordinal)
+        );
         await _scene.ExpectAsync("expiry status --days soon", 1, "whole number");
         await _scene.ExpectAsync("expiry resume --yes", 0, $"{Many + 1} of {Many + 2} states 'pass'");
 
