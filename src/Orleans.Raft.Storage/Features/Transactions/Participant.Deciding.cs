@@ -126,7 +126,6 @@ internal sealed partial class Participant<T>
     {
         await LoadedAsync();
         var mayWait = !_busy.HasPassed && (_isLazy || (!_isDirty && _nextRound is null));
-        _busy = Deadline.After(2 * ConfirmationDelay, time);
         if (Find(id) is { } own)
         {
             // It has got this state's vote, so those before it have committed too, or are leftovers without events.
@@ -141,6 +140,8 @@ internal sealed partial class Participant<T>
         {
             throw new RaftUnavailableException($"The state {record.Id} has not stored a commit. {Obstacle}");
         }
+
+        _busy = Deadline.After(2 * ConfirmationDelay, time);
     }
 
     /// <inheritdoc/>
