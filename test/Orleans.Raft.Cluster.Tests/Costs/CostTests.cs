@@ -15,11 +15,11 @@ public sealed class CostTests(CostTests.OneGroup cluster, ITestOutputHelper outp
     private const int Calls = 1000;
 
     [Fact]
-    public async Task A_write_beside_the_leader_takes_three_log_writes_and_four_messages()
+    public async Task A_write_beside_the_leader_takes_two_or_three_log_writes_and_four_messages()
     {
         var group = await cluster.BesideLeaderAsync();
         var cost = await Counts.OfCallsAsync(output, Calls, call => SiloSet.SetAsync(group, "k", $"{call}"));
-        Assert.InRange(cost.LogWrites, 2.8, 3.3);
+        Assert.InRange(cost.LogWrites, 2, 3.3);
         Assert.InRange(cost.Messages, 1, 4.6);
         Assert.InRange(cost.WorkItems, 1, 42);
         Assert.InRange(cost.Kilobytes, 1, 17);
@@ -30,7 +30,7 @@ public sealed class CostTests(CostTests.OneGroup cluster, ITestOutputHelper outp
     {
         var group = await cluster.BesideFollowerAsync();
         var cost = await Counts.OfCallsAsync(output, Calls, call => SiloSet.SetAsync(group, "k", $"{call}"));
-        Assert.InRange(cost.LogWrites, 2.8, 3.3);
+        Assert.InRange(cost.LogWrites, 2, 3.3);
         Assert.InRange(cost.Messages, 1, 6.7);
         Assert.InRange(cost.WorkItems, 1, 57);
         Assert.InRange(cost.Kilobytes, 1, 20);

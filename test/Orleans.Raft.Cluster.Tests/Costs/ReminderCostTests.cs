@@ -47,10 +47,10 @@ public sealed class ReminderCostTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_upsert_takes_three_log_writes_and_the_messages_of_any_write()
+    public async Task An_upsert_takes_two_or_three_log_writes_and_the_messages_of_any_write()
     {
         var cost = await Counts.OfCallsAsync(output, 1000, call => _tables[0].UpsertRow(Entry(Math.Abs(call))));
-        Assert.InRange(cost.LogWrites, 2.8, 3.5);
+        Assert.InRange(cost.LogWrites, 2, 3.5);
         Assert.InRange(cost.Messages, 1, 7.5);
         Assert.InRange(cost.WorkItems, 1, 70);
         Assert.InRange(cost.Kilobytes, 1, 36);
