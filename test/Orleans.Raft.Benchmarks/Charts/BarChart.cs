@@ -5,40 +5,31 @@ using static Orleans.Raft.Benchmarks.Charts.Palette;
 
 namespace Orleans.Raft.Benchmarks.Charts;
 
-/// <summary>Draws rates as SVG, in rows of panels with horizontal bars. The bars of a row share one scale.</summary>
+/// <summary>Draws ratios as SVG, in groups of horizontal bars with a line at 1.</summary>
 internal static class BarChart
 {
     private const int Width = 880;
-    private const int LabelWidth = 150;
-    private const int ValueWidth = 60;
+    private const int LabelWidth = 260;
+    private const int One = 300;
     private const int Line = 22;
 
     public static string Draw(string title, IEnumerable<Row> rows)
     {
-        var (svg, y) = (new StringBuilder(), 0);
+        var svg = new StringBuilder();
+        var y = 0;
         foreach (var row in rows)
         {
-            var panelWidth = (Width - LabelWidth) / row.Panels.Length;
-            var scale = (panelWidth - ValueWidth) / Math.Max(1, row.Bars.Max(static bar => bar.Rates.Max()));
             Text(0, y += Line, row.Title, "font-weight=\"bold\"");
-            y += Line;
-            foreach (var (index, panel) in row.Panels.Index())
+            var top = y + 6;
+            foreach (var (label, ratio) in row.Bars)
             {
-                Text(LabelWidth + (index * panelWidth), y, panel);
+                Text(LabelWidth - 10, y += Line, label, "text-anchor=\"end\"");
+                var length = (int)Math.Min(ratio * One, Width - LabelWidth - 40);
+                svg.Append($"""<rect x="{LabelWidth}" y="{y - 13}" width="{length}" height="16" fill="{Blue}"/>""");
+                Text(LabelWidth + Math.Max(length, One) + 5, y, ratio.ToString("0.00", CultureInfo.InvariantCulture));
             }
 
-            foreach (var bar in row.Bars)
-            {
-                Text(LabelWidth - 10, y += Line, bar.Store, "text-anchor=\"end\"");
-                var color = bar.Store.StartsWith("raft", StringComparison.Ordinal) ? Blue : Ink;
-                foreach (var (index, rate) in bar.Rates.Index())
-                {
-                    var (x, length) = (LabelWidth + (index * panelWidth), (int)Math.Ceiling(rate * scale));
-                    svg.Append($"""<rect x="{x}" y="{y - 13}" width="{length}" height="16" fill="{color}"/>""");
-                    Text(x + length + 5, y, rate.ToString("N0", CultureInfo.InvariantCulture));
-                }
-            }
-
+            svg.AppendLine($"""<path d="M{LabelWidth + One} {top}V{y + 6}" stroke="{Ink}"/>""");
             y += Line;
         }
 
@@ -54,9 +45,6 @@ internal static class BarChart
             svg.AppendLine($"""<text x="{x}" y="{baseline}" {style}>{WebUtility.HtmlEncode(text)}</text>""");
     }
 
-    /// <summary>Panels that stand side by side.</summary>
-    internal sealed record Row(string Title, string[] Panels, Bar[] Bars);
-
-    /// <summary>A store's rate in each panel of a row.</summary>
-    internal sealed record Bar(string Store, double[] Rates);
+    /// <summary>A group of bars.</summary>
+    internal sealed record Row(string Title, (string Label, double Ratio)[] Bars);
 }
