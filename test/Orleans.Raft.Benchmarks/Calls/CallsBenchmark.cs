@@ -57,7 +57,7 @@ internal sealed class CallsBenchmark : IBenchmark
         await FillAsync(raft.Client);
         await FillAsync(peer.Client);
         await database.CreateCommand("ANALYZE").ExecuteNonQueryAsync();
-        for (var clock = Stopwatch.StartNew(); clock.Elapsed.TotalSeconds < arguments.Number("--warm-up", 120); )
+        for (var clock = Stopwatch.StartNew(); clock.Elapsed.TotalSeconds < arguments.Number("--warm-up", 190); )
         {
             Console.Error.WriteLine($"Warming up: {clock.Elapsed.TotalSeconds:N0} s");
             foreach (var (call, _) in rows.DistinctBy(static row => row.Call.Title))
