@@ -118,7 +118,7 @@ public sealed class BackupScheduleTests
     public void A_backup_is_overdue_after_two_intervals_or_when_the_first_has_failed()
     {
         var metadata = BackupMetadata.Parse(BackupMetadata.None.With(Backup("b", 0), Two).Encode());
-        var failed = new BackupMetadata(Lease: new(Two, "s1", Guid.NewGuid(), Two, "The disk is full."));
+        var failed = new BackupMetadata { Lease = new(Two, "s1", Guid.NewGuid(), Two, "The disk is full.") };
 
         Assert.False(BackupSchedule.Judge(metadata, Two.AddDays(2), default, _daily).IsOverdue);
         Assert.True(BackupSchedule.Judge(metadata, Two.AddDays(2).AddSeconds(1), default, _daily).IsOverdue);

@@ -4,16 +4,18 @@ using Orleans.Raft.Storage.Metadata;
 namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>The cluster's metadata with the sections about backups.</summary>
-/// <param name="LastGood">The newest complete backup.</param>
-/// <param name="Lease">The latest scheduled backup.</param>
-internal sealed record BackupMetadata(
-    CompletedBackup? LastGood = null,
-    [property: JsonPropertyName("turn")] BackupLease? Lease = null
-) : ClusterMetadata
+internal sealed record BackupMetadata : ClusterMetadata
 {
     private const int MaxDamaged = 32;
 
     public static BackupMetadata None { get; } = new();
+
+    /// <summary>The newest complete backup.</summary>
+    public CompletedBackup? LastGood { get; init; }
+
+    /// <summary>The latest scheduled backup.</summary>
+    [JsonPropertyName("turn")]
+    public BackupLease? Lease { get; init; }
 
     /// <summary>
     /// The names of the latest backups that have failed a verification, separated by spaces. A listing can't tell them.

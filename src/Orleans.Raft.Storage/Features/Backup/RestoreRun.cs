@@ -365,8 +365,9 @@ internal sealed class RestoreRun(
             metadata =>
                 metadata.Restore is { Stage: RestoreStage.Complete } done && done.Run == _run
                     ? metadata
-                    : new BackupMetadata(good)
+                    : new BackupMetadata
                     {
+                        LastGood = good,
                         Restore = Advance(metadata, RestoreStage.Complete).Restore,
                         Chain = metadata.Chain?.End() is { } ended ? new(ended.Round, ended.Kept) : null,
                         Lineage = new(silo.Cluster, origin),

@@ -24,9 +24,10 @@ internal record ClusterMetadata : MetadataObject
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, MigrationState>? Moves { get; init; }
 
+    // Most clusters have none, and their starts are spared the serializer's first use.
     public static TMetadata Parse<TMetadata>(string text)
-        where TMetadata : ClusterMetadata =>
-        JsonSerializer.Deserialize<TMetadata>(text.Length == 0 ? "{}" : text, JsonSerializerOptions.Web)!;
+        where TMetadata : ClusterMetadata, new() =>
+        text.Length == 0 ? new() : JsonSerializer.Deserialize<TMetadata>(text, JsonSerializerOptions.Web)!;
 
     public string Encode() => JsonSerializer.Serialize(this, GetType(), JsonSerializerOptions.Web);
 

@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Metadata;
 /// (docs/safety/backups.md#restoring).
 /// </summary>
 internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsForRestore) : IServiceGate
-    where TMetadata : ClusterMetadata
+    where TMetadata : ClusterMetadata, new()
 {
     /// <summary>How often a change of the catalog is planned again.</summary>
     public const int MaxAttempts = 20;
