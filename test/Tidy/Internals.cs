@@ -45,7 +45,7 @@ internal static partial class Internals
             _ => false,
         };
 
-    // A JSON element and RocksDB have a method GetProperty too.
+    // A JSON element has a method GetProperty too.
     [GeneratedRegex(
         @"(\.Get(Type|NestedType|Interface|Member|Method|Field)|([Tt]ype|GetType\(\)|typeof\(.*\))\s*\.GetProperty)$"
     )]

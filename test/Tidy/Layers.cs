@@ -54,7 +54,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Engine",
             $"{Storage}/Engine",
             $"{Storage}.Engine",
-            "Core Abstractions Wire Google.Protobuf RocksDbSharp Microsoft.Win32.SafeHandles"
+            "Core Abstractions Wire Google.Protobuf Microsoft.Win32.SafeHandles"
         ),
         new(
             "EngineHosting",
@@ -182,7 +182,6 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
     private static readonly string[] Libraries =
     [
         "Google.Protobuf",
-        "RocksDbSharp",
         "Microsoft.Win32.SafeHandles",
         "Microsoft.Extensions",
         "Microsoft.AspNetCore",

@@ -31,7 +31,7 @@ internal static class SiloDiagnostics
             PendingWorkItems = ThreadPool.PendingWorkItemCount,
             Packages = AppDomain
                 .CurrentDomain.GetAssemblies()
-                .Where(assembly => assembly.GetName().Name?.Split('.')[0] is "Orleans" or "RocksDbSharp")
+                .Where(assembly => assembly.GetName().Name?.Split('.')[0] is "Orleans")
                 .Select(assembly => $"{assembly.GetName().Name} {VersionOf(assembly)}")
                 .Order(StringComparer.Ordinal),
             Options = ReadOptions(silo).ToDictionary(one => one.Name, one => Describe(one.Options)),

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using Orleans.Raft.Core;
 using Orleans.Raft.Storage.Engine;
 using RocksDbSharp;
+using RocksDb = RocksDbSharp.RocksDb;
 
 namespace Orleans.Raft.Benchmarks.Engine;
 

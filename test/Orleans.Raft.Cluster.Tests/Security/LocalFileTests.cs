@@ -19,7 +19,6 @@ public sealed partial class LocalFileTests
     {
         using var current = new TemporaryDirectory();
         await File.WriteAllTextAsync(Path.Join(current.Path, "librocksdb.so"), "not a library");
-        await File.WriteAllTextAsync(Path.Join(current.Path, "librocksdb-jemalloc.so"), "not a library");
 
         await RunSiloAsync(current.Path);
         var inspect = Programs.Command(Programs.Tool, "inspect status raft-data/silo", ShowLoads, current.Path);
@@ -58,14 +57,9 @@ public sealed partial class LocalFileTests
         return silo.Output;
     }
 
-    // If the program's build for jemalloc can't be loaded, the binding asks the system for one.
     private static void AssertOwnLibrary(string program, string printed)
     {
-        var asked = Library()
-            .Matches(printed)
-            .Select(static match => match.Groups[1].Value)
-            .Where(static name => name.Contains('/') || !name.EndsWith("-jemalloc.so", StringComparison.Ordinal))
-            .ToArray();
+        var asked = Library().Matches(printed).Select(static match => match.Groups[1].Value).ToArray();
         Assert.NotEmpty(asked);
         Assert.All(asked, path => Assert.StartsWith(Path.GetDirectoryName(program)!, path, StringComparison.Ordinal));
     }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 

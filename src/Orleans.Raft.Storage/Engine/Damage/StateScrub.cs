@@ -1,5 +1,3 @@
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
@@ -66,31 +64,30 @@ internal static class StateScrub
     private static async Task ReadSliceAsync(string path, Cursor cursor, Func<long, Task> pace)
     {
         RocksManifest.Check(path);
-        RocksLibrary.EnsureLoaded();
-        var options = new DbOptions().SetMaxOpenFiles(MaxOpenFiles);
-        var reading = new ReadOptions().SetVerifyChecksums(true).SetFillCache(false);
+        using var options = new RocksOptions();
+        options.Set($"max_open_files={MaxOpenFiles}");
 
         // Rows of deleted generations are read too: a compaction would fail on them.
-        Native.Instance.rocksdb_readoptions_set_ignore_range_deletions(reading.Handle, 1);
-        using (var database = RocksDb.OpenReadOnly(options, path, false))
-        using (var iterator = database.NewIterator(null, reading))
+        using var reading = new RocksReadOptions().BypassCache().ShowDeletedRanges();
+        using (var database = RocksDb.OpenReadOnly(options, path))
+        using (var iterator = database.NewIterator(reading))
         {
             var unpaid = 0L;
             var read = 0L;
             cursor.Start ??= cursor.Key = ChooseStart(database);
             for (iterator.Seek(cursor.Key); cursor.Covers(iterator) && read < SliceBytes; iterator.Next())
             {
-                unpaid += Math.Max(LeastRowBytes, iterator.GetKeySpan().Length + iterator.GetValueSpan().Length);
+                unpaid += Math.Max(LeastRowBytes, iterator.Key.Length + iterator.Value.Length);
                 if (unpaid >= Portion)
                 {
-                    cursor.Key = iterator.Key();
+                    cursor.Key = iterator.Key.ToArray();
                     await pace(unpaid).ConfigureAwait(false);
                     (unpaid, read) = (0, read + unpaid);
                 }
             }
 
             // An iterator that meets a damaged block ends as if there were no more rows; only this call reports it.
-            Native.Instance.rocksdb_iter_get_error(iterator.Handle);
+            iterator.ThrowIfFailed();
             if (!cursor.Covers(iterator))
             {
                 cursor.IsAtEnd = cursor.HasWrapped || cursor.Start is [0];
@@ -98,35 +95,12 @@ internal static class StateScrub
                 cursor.HasWrapped = true;
             }
         }
-
-        GC.KeepAlive(options);
-        GC.KeepAlive(reading);
     }
 
-    private static unsafe byte[] ChooseStart(RocksDb database)
-    {
-        var native = Native.Instance;
-        var files = native.rocksdb_livefiles(database.Handle);
-        try
-        {
-            var count = (ulong)native.rocksdb_livefiles_count(files);
-            if (count == 0)
-            {
-                return [0];
-            }
-
-            var key = native.rocksdb_livefiles_smallestkey(
-                files,
-                (int)(Platform.Current.NewNumber() % count),
-                out var length
-            );
-            return new ReadOnlySpan<byte>((void*)key, (int)length).ToArray();
-        }
-        finally
-        {
-            native.rocksdb_livefiles_destroy(files);
-        }
-    }
+    private static byte[] ChooseStart(RocksDb database) =>
+        database.ListFiles() is [_, ..] files
+            ? files[Platform.Current.NewNumber() % (ulong)files.Length].FirstKey
+            : [0];
 
     private sealed class Cursor
     {
@@ -138,7 +112,7 @@ internal static class StateScrub
 
         public bool IsAtEnd { get; set; }
 
-        public bool Covers(Iterator iterator) =>
-            iterator.Valid() && (!HasWrapped || iterator.GetKeySpan().SequenceCompareTo(Start) < 0);
+        public bool Covers(RocksIterator iterator) =>
+            iterator.IsValid && (!HasWrapped || iterator.Key.SequenceCompareTo(Start) < 0);
     }
 }

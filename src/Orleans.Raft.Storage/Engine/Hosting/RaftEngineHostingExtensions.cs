@@ -34,7 +34,6 @@ public static class RaftEngineHostingExtensions
     )
     {
         ArgumentNullException.ThrowIfNull(services);
-        RocksLibrary.LoadEarly();
         services.AddOptions<RaftEngineOptions>();
         if (configure is not null)
         {

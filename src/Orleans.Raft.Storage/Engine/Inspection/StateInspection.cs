@@ -1,5 +1,3 @@
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Reads every row of a state store, read-only.</summary>
@@ -22,7 +20,7 @@ internal static class StateInspection
         using var handles = new RocksHandles(path, new RaftEngineOptions());
         try
         {
-            using var database = RocksDb.OpenReadOnly(handles.Options, path, false);
+            using var database = RocksDb.OpenReadOnly(handles.Options, path);
             if (RocksStateStore.CheckOwner(database, path, storeId, tables) is { } damage)
             {
                 findings.Add(EngineCondition.Corrupt, damage.Message);
@@ -45,13 +43,14 @@ internal static class StateInspection
     {
         SortedDictionary<long, GenerationReport> generations = [];
         // Every block is read only once, so caching would not help.
-        using var iterator = database.NewIterator(null, new ReadOptions().SetVerifyChecksums(true).SetFillCache(false));
-        for (iterator.SeekToFirst(); iterator.Valid(); iterator.Next())
+        using var reading = new RocksReadOptions().BypassCache();
+        using var iterator = database.NewIterator(reading);
+        for (iterator.Seek([]); iterator.IsValid; iterator.Next())
         {
-            var key = iterator.GetKeySpan();
+            var key = iterator.Key;
             if (StateKeys.TryReadApplied(key, out var applied))
             {
-                var position = AppliedCodec.Decode(path, iterator.Value()).Position;
+                var position = AppliedCodec.Decode(path, iterator.Value.ToArray()).Position;
                 generations[applied] = Of(applied) with { AppliedTerm = position.Term, AppliedIndex = position.Index };
             }
             else if (StateKeys.TryReadRow(key, out var generation))
@@ -60,13 +59,13 @@ internal static class StateInspection
                 generations[generation] = before with
                 {
                     Rows = before.Rows + 1,
-                    Bytes = before.Bytes + key.Length + iterator.GetValueSpan().Length,
+                    Bytes = before.Bytes + key.Length + iterator.Value.Length,
                 };
             }
         }
 
         // An iterator that meets a damaged block ends as if there were no more rows; only this call reports it.
-        Native.Instance.rocksdb_iter_get_error(iterator.Handle);
+        iterator.ThrowIfFailed();
         Record(generations, groups, findings);
         return [.. generations.Values];
 

@@ -1,13 +1,9 @@
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Tells how well the store's cache serves its lookups, and whether the data has outgrown it.</summary>
 /// <param name="cacheBytes">The size of the cache.</param>
 internal sealed class CacheMonitor(long cacheBytes)
 {
-    // The number of "block_read_count" among the counters that RocksDB keeps for each thread.
-    private const int BlockReads = 2;
     private const long WindowMilliseconds = 5_000;
     private const int MostHeads = 16 << 20;
 
@@ -23,15 +19,6 @@ internal sealed class CacheMonitor(long cacheBytes)
 
     /// <inheritdoc cref="IBackgroundRowReads.CacheHits"/>
     public double? Hits => _hits is var hits && float.IsNaN(hits) ? null : hits;
-
-    /// <summary>How many blocks this thread has read from files.</summary>
-    public static ulong CountBlockReads()
-    {
-        var counters = Native.Instance.rocksdb_perfcontext_create();
-        var count = Native.Instance.rocksdb_perfcontext_metric(counters, BlockReads);
-        Native.Instance.rocksdb_perfcontext_destroy(counters);
-        return count;
-    }
 
     /// <summary>Counts a lookup in the database.</summary>
     public void OnLookup(bool hasReadFile)

@@ -1,4 +1,4 @@
-using RocksDbSharp;
+using static Orleans.Raft.Storage.Engine.RocksLibrary;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -24,23 +24,17 @@ internal static class CompactionRate
     public static long DefaultFor(int processors) => Math.Min(BytesPerProcessor * processors, MostBytes);
 
     /// <summary>Gives a database a limit of its own, or with null a share of the process's.</summary>
-    public static void Limit(DbOptions options, long? bytesPerSecond)
+    public static void Limit(RocksOptions options, long? bytesPerSecond)
     {
         var limiter = bytesPerSecond is { } rate ? Create(rate) : Shared.Value;
-        Native.Instance.rocksdb_options_set_ratelimiter(options.Handle, limiter);
+        rocksdb_options_set_ratelimiter(options, limiter);
         if (bytesPerSecond is not null)
         {
             // The options have a reference of their own.
-            Native.Instance.rocksdb_ratelimiter_destroy(limiter);
+            rocksdb_ratelimiter_destroy(limiter);
         }
     }
 
     private static IntPtr Create(long bytesPerSecond) =>
-        Native.Instance.rocksdb_ratelimiter_create_with_mode(
-            bytesPerSecond,
-            RefillMicroseconds,
-            Fairness,
-            ReadsOnly,
-            0
-        );
+        rocksdb_ratelimiter_create_with_mode(bytesPerSecond, RefillMicroseconds, Fairness, ReadsOnly, 0);
 }

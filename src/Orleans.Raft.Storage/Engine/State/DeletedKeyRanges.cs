@@ -1,5 +1,3 @@
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>Remembers ranges of keys that have only deleted rows (docs/safety/disk.md#gaps).</summary>
@@ -25,18 +23,12 @@ internal sealed class DeletedKeyRanges
     // Keeps a range that fills up again from becoming many small gaps.
     private const int MaxCuts = 3;
 
-    [ThreadStatic]
-    private static ThreadCounters? _counters;
-
     private readonly Lock _gate = new();
 
     // In the order of their keys, without overlaps. The array is replaced, and never changed.
     private volatile Gap[] _gaps = [];
     private long _number;
     private int _writes;
-
-    /// <summary>How many deleted rows this thread has stepped over.</summary>
-    public static long SkippedDeletions => (_counters ??= new()).SkippedDeletions;
 
     public long Number => Volatile.Read(ref _number);
 
@@ -208,17 +200,5 @@ internal sealed class DeletedKeyRanges
                 owner.Keep([.. owner._gaps.SelectMany(restOf).Where(static gap => IsBefore(gap.From, gap.To))]);
             }
         }
-    }
-
-    private sealed class ThreadCounters
-    {
-        // RocksDB's number of internal_delete_skipped_count.
-        private const int DeletesSkipped = 11;
-
-        private readonly nint _handle = Native.Instance.rocksdb_perfcontext_create();
-
-        ~ThreadCounters() => Native.Instance.rocksdb_perfcontext_destroy(_handle);
-
-        public long SkippedDeletions => (long)Native.Instance.rocksdb_perfcontext_metric(_handle, DeletesSkipped);
     }
 }

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
-using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -30,7 +28,7 @@ internal sealed class IngestionPlacement(RocksDb database, RocksHandles handles)
     private readonly Stopwatch _sinceRun = new();
     private int _skippedRuns;
 
-    private long Level0 => Read("rocksdb.num-files-at-level0");
+    private long Level0 => database.ReadNumber("rocksdb.num-files-at-level0");
 
     /// <summary>Whether the next run is to be ingested.</summary>
     public bool TryBegin()
@@ -75,15 +73,14 @@ internal sealed class IngestionPlacement(RocksDb database, RocksHandles handles)
         }
     }
 
-    private bool IsCompacting() => Read("rocksdb.num-running-compactions") + Read("rocksdb.compaction-pending") > 0;
-
-    private long Read(string property) => long.Parse(database.GetProperty(property), CultureInfo.InvariantCulture);
+    private bool IsCompacting() =>
+        database.ReadNumber("rocksdb.num-running-compactions") + database.ReadNumber("rocksdb.compaction-pending") > 0;
 
     private bool TrySetFirstLevel(long bytes)
     {
         try
         {
-            database.SetOptions([new("max_bytes_for_level_base", bytes.ToString(CultureInfo.InvariantCulture))]);
+            database.SetOption("max_bytes_for_level_base", bytes);
             return true;
         }
         catch (RocksDbException)

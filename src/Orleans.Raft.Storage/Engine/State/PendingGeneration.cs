@@ -1,5 +1,3 @@
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>One generation's changes that are visible but not yet in the database.</summary>
@@ -120,7 +118,7 @@ internal sealed class PendingGeneration
     /// <summary>
     /// The changes as they are now, and the database at the same moment: together they are the generation.
     /// </summary>
-    public PendingView Capture(RocksDb database, out Snapshot snapshot)
+    public PendingView Capture(RocksDb database, out RocksSnapshot snapshot)
     {
         lock (_gate)
         {
@@ -136,7 +134,7 @@ internal sealed class PendingGeneration
         long[] generations,
         Func<long, PendingGeneration?> find,
         RocksDb database,
-        out Snapshot snapshot
+        out RocksSnapshot snapshot
     )
     {
         var all = Array.ConvertAll(generations, generation => find(generation));

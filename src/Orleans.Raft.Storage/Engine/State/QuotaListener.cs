@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using RocksDbSharp;
+using static Orleans.Raft.Storage.Engine.RocksLibrary;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -17,8 +17,7 @@ internal sealed class QuotaListener : IDisposable
     private readonly string _current;
     private readonly Timer _retry;
 
-    // RocksDB calls it, so it must live until the database is closed.
-    private readonly on_background_error_cb _onError;
+    // RocksDB calls the listener until the database is closed.
     private GCHandle _keptAlive;
 
     private volatile Action? _flush;
@@ -30,12 +29,11 @@ internal sealed class QuotaListener : IDisposable
 
     /// <param name="options">Options of a database that is about to open.</param>
     /// <param name="path">The database's directory, which lies in a data directory.</param>
-    public QuotaListener(DbOptions options, string path)
+    public unsafe QuotaListener(RocksOptions options, string path)
     {
         _dataDirectory = Path.GetDirectoryName(Path.GetFullPath(path))!;
         _current = Path.Combine(path, "CURRENT");
         _retry = new Timer(_ => Retry());
-        _onError = (_, _, status) => OnError(status);
         if (OperatingSystem.IsWindows())
         {
             return;
@@ -43,24 +41,24 @@ internal sealed class QuotaListener : IDisposable
 
         // RocksDB calls all callbacks of a listener. A native function without effects keeps its threads out of .NET.
         var nothing = NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid");
-        _keptAlive = GCHandle.Alloc(_onError);
-        var listener = Native.Instance.rocksdb_eventlistener_create(
-            IntPtr.Zero,
+        _keptAlive = GCHandle.Alloc(this);
+        var listener = rocksdb_eventlistener_create(
+            GCHandle.ToIntPtr(_keptAlive),
             nothing,
-            Marshal.GetDelegateForFunctionPointer<on_flush_begin_cb>(nothing),
-            Marshal.GetDelegateForFunctionPointer<on_flush_completed_cb>(nothing),
-            Marshal.GetDelegateForFunctionPointer<on_compaction_begin_cb>(nothing),
-            Marshal.GetDelegateForFunctionPointer<on_compaction_completed_cb>(nothing),
-            Marshal.GetDelegateForFunctionPointer<on_subcompaction_begin_cb>(nothing),
-            Marshal.GetDelegateForFunctionPointer<on_subcompaction_completed_cb>(nothing),
-            Marshal.GetDelegateForFunctionPointer<on_external_file_ingested_cb>(nothing),
-            _onError,
-            Marshal.GetDelegateForFunctionPointer<on_stall_conditions_changed_cb>(nothing),
-            Marshal.GetDelegateForFunctionPointer<on_memtable_sealed_cb>(nothing)
+            nothing,
+            nothing,
+            nothing,
+            nothing,
+            nothing,
+            nothing,
+            nothing,
+            &OnError,
+            nothing,
+            nothing
         );
 
         // The options own the listener from here on.
-        Native.Instance.rocksdb_options_add_eventlistener(options.Handle, listener);
+        rocksdb_options_add_eventlistener(options, listener);
     }
 
     /// <summary>Whether the database waits for room. Otherwise an exceeded quota stops it, and fails those who wait.</summary>
@@ -121,41 +119,38 @@ internal sealed class QuotaListener : IDisposable
         }
     }
 
-    private void OnError(IntPtr status)
+    [UnmanagedCallersOnly]
+    private static void OnError(nint listener, uint reason, nint status)
     {
-        try
+        rocksdb_status_ptr_get_error(status, out var error);
+        if (TakeText(error) is { } text && ((QuotaListener)GCHandle.FromIntPtr(listener).Target!).Clears(text))
         {
-            // The status can be read only as an exception.
-            Native.Instance.rocksdb_status_ptr_get_error(status);
+            rocksdb_reset_status(status);
         }
-        catch (RocksDbException error)
+    }
+
+    private bool Clears(string error)
+    {
+        // The folder was deleted. The rows stay readable for a backup (docs/safety/damage.md#missing-files).
+        // Even an idle database gets here: when a view closes, RocksDB may compact a file of the last level.
+        if (error.Contains("No such file", StringComparison.Ordinal) && !File.Exists(_current))
         {
-            // The folder was deleted. The rows stay readable for a backup (docs/safety/damage.md#missing-files).
-            // Even an idle database gets here: when a view closes, RocksDB may compact a file of the last level.
-            if (error.Message.Contains("No such file", StringComparison.Ordinal) && !File.Exists(_current))
-            {
-                _hasLostFolder = true;
-                if (_isWaiting)
-                {
-                    Native.Instance.rocksdb_reset_status(status);
-                }
-
-                return;
-            }
-
-            if (_isWaiting && Quota.IsNamedBy(error.Message))
-            {
-                Quota.OnRefused(_dataDirectory);
-            }
-            else if (!_isWaiting || !OpenFiles.RecordIfNamedBy(error.Message))
-            {
-                return;
-            }
-
-            Interlocked.Increment(ref _cleared);
-            Native.Instance.rocksdb_reset_status(status);
-            ScheduleRetry();
+            _hasLostFolder = true;
+            return _isWaiting;
         }
+
+        if (_isWaiting && Quota.IsNamedBy(error))
+        {
+            Quota.OnRefused(_dataDirectory);
+        }
+        else if (!_isWaiting || !OpenFiles.RecordIfNamedBy(error))
+        {
+            return false;
+        }
+
+        Interlocked.Increment(ref _cleared);
+        ScheduleRetry();
+        return true;
     }
 
     // Compactions that keep failing must not postpone the flush.

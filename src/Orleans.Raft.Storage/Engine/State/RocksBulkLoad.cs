@@ -1,5 +1,3 @@
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 internal sealed partial class RocksStateStore : IBulkLoadStore

@@ -1,4 +1,4 @@
-using RocksDbSharp;
+using static Orleans.Raft.Storage.Engine.RocksLibrary;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -8,25 +8,23 @@ internal sealed class RocksHandles : IDisposable
     private const int WriteBuffers = 3;
     private const int FilesInFirstLevel = 4;
     private const int BloomBits = 10;
-    private const int CacheFlushedBlocks = 1;
-    private const double MemoryBloomShare = 0.02;
 
     // RocksDB erases a deleted file's blocks from the cache until it finds fewer than about 5 % of them there.
-    private const uint UncacheEffort = 300;
+    private const int UncacheEffort = 300;
 
     // Blocks of 4 KiB trade scans for random reads, about evenly. Blob files for large rows save written bytes, but
     // writes are no faster with them, and reads are slower.
-    private const ulong BlockSize = 8 << 10;
-    private const ulong SyncEvery = 1 << 20;
+    private const long BlockSize = 8 << 10;
+    private const long SyncEvery = 1 << 20;
     private const int EventLogs = 2;
-    private const ulong EventLogBytes = 2 << 20;
+    private const long EventLogBytes = 2 << 20;
 
     // Limited, because opening the database reads the whole manifest into memory.
-    public const ulong ManifestBytes = 4 << 20;
+    public const long ManifestBytes = 4 << 20;
 
     // RocksDB's default: how far a manifest may grow beyond the size with which it began.
     public const int ManifestGrowthPercent = 500;
-    private const nuint ManifestStep = 64 << 10;
+    private const int ManifestStep = 64 << 10;
 
     // Each compaction of level 0 rewrites the level below it, so twice RocksDB's number of files saves a third of the
     // bytes written. Filters keep the further files from slowing reads down.
@@ -47,74 +45,58 @@ internal sealed class RocksHandles : IDisposable
 
     public RocksHandles(string path, RaftEngineOptions options)
     {
-        RocksLibrary.EnsureLoaded();
+        Options = new RocksOptions();
         OpenFiles.ReadLimit();
         _fileBytes = options.StateFileBytes;
         FirstLevelBytes = FirstLevelBytesOf(options);
         _cache = CreateCache(options.StateMemoryBytes);
-        var table = CreateTableOptions(_cache, options);
-        Options = new DbOptions()
-            .SetCreateIfMissing(true)
-            .SetMaxOpenFiles(OpenFiles.PerStore)
-            .SetWriteBufferSize((ulong)options.StateWriteBufferBytes)
-            .SetMaxWriteBufferNumber(WriteBuffers)
-            .SetCompression(Compression.Lz4)
-            .SetLevelCompactionDynamicLevelBytes(true)
-            .SetTargetFileSizeBase((ulong)options.StateFileBytes)
-            .SetMaxBytesForLevelBase((ulong)FirstLevelBytes)
-            .SetLevel0FileNumCompactionTrigger(Level0Compacted)
-            .SetLevel0SlowdownWritesTrigger(Level0Slowed)
-            .SetLevel0StopWritesTrigger(Level0Stopped)
-            .SetKeepLogFileNum(EventLogs)
-            .SetMaxLogFileSize(EventLogBytes)
-            .SetMaxManifestFileSize(ManifestBytes)
-            .SetBlockBasedTableFactory(table);
-
-        Native.Instance.rocksdb_options_set_max_background_jobs(Options.Handle, RocksThreads.Jobs);
-
-        // Below this level, RocksDB's log has the keys at which compactions pause, and it would keep erased ones.
-        Options.SetInfoLogLevel(InfoLogLevel.Warn);
+        SetTableOptions(options);
+        Options.Set(
+            "create_if_missing=true",
+            $"max_open_files={OpenFiles.PerStore}",
+            $"max_background_jobs={RocksThreads.Jobs}",
+            $"write_buffer_size={options.StateWriteBufferBytes}",
+            $"max_write_buffer_number={WriteBuffers}",
+            "compression=kLZ4Compression",
+            "level_compaction_dynamic_level_bytes=true",
+            $"target_file_size_base={options.StateFileBytes}",
+            $"max_bytes_for_level_base={FirstLevelBytes}",
+            $"level0_file_num_compaction_trigger={Level0Compacted}",
+            $"level0_slowdown_writes_trigger={Level0Slowed}",
+            $"level0_stop_writes_trigger={Level0Stopped}",
+            $"keep_log_file_num={EventLogs}",
+            $"max_log_file_size={EventLogBytes}",
+            $"max_manifest_file_size={ManifestBytes}",
+            // Below this level, RocksDB's log has the keys at which compactions pause, and it would keep erased ones.
+            "info_log_level=WARN_LEVEL",
+            // Otherwise even a small store fills the whole cache over time, with blocks that compactions have replaced.
+            $"uncache_aggressiveness={UncacheEffort}",
+            // Otherwise a new manifest claims 4 MiB at once, which a store on a full volume needs for its log.
+            $"manifest_preallocation_size={ManifestStep}",
+            // A Bloom filter for the memtable: a new grain's row is looked up four times across three replicas, and a
+            // miss is the slowest search of unflushed rows.
+            "memtable_prefix_bloom_size_ratio=0.02",
+            "memtable_whole_key_filtering=true",
+            // Large flushes in small pieces, so that the log's fsyncs don't queue behind them.
+            $"bytes_per_sync={SyncEvery}"
+        );
         CompactionRate.Limit(Options, options.StateCompactionBytesPerSecond);
 
-        // Otherwise even a small store fills the whole cache over time, with blocks that compactions have replaced.
-        Native.Instance.rocksdb_options_set_uncache_aggressiveness(Options.Handle, UncacheEffort);
-
-        // Otherwise a new manifest claims 4 MiB at once, which a store that opens on a full volume needs for its log.
-        Native.Instance.rocksdb_options_set_manifest_preallocation_size(Options.Handle, ManifestStep);
-
-        // A Bloom filter for the memtable: a new grain's row is looked up four times across three replicas, and a miss
-        // is the slowest search of unflushed rows.
-        Native.Instance.rocksdb_options_set_memtable_prefix_bloom_size_ratio(Options.Handle, MemoryBloomShare);
-        Native.Instance.rocksdb_options_set_memtable_whole_key_filtering(Options.Handle, 1);
-
-        // Large flushes in small pieces, so that the log's fsyncs don't queue behind them; and unflushed writes count
-        // as cache.
-        Options.SetBytesPerSync(SyncEvery);
-        _bufferManager = Native.Instance.rocksdb_write_buffer_manager_create_with_cache(
-            (UIntPtr)(ulong)Math.Min(options.StateMemoryBytes / 2, options.StateWriteBufferBytes * WriteBuffers),
+        // Unflushed writes count as cache.
+        _bufferManager = rocksdb_write_buffer_manager_create_with_cache(
+            (nint)Math.Min(options.StateMemoryBytes / 2, options.StateWriteBufferBytes * WriteBuffers),
             _cache,
             0
         );
-        Native.Instance.rocksdb_options_set_write_buffer_manager(Options.Handle, _bufferManager);
-
-        // Otherwise a flush waits for compaction, which never finishes on a full disk.
-        FlushOptions = new FlushOptions().SetWaitForFlush(true);
-        Native.Instance.rocksdb_flushoptions_set_allow_write_stall(FlushOptions.Handle, 1);
-        FlushLaterOptions = new FlushOptions().SetWaitForFlush(false);
-        Native.Instance.rocksdb_flushoptions_set_allow_write_stall(FlushLaterOptions.Handle, 1);
+        rocksdb_options_set_write_buffer_manager(Options, _bufferManager);
         Quota = new QuotaListener(Options, path);
         RocksThreads.OnOpening();
     }
 
-    public DbOptions Options { get; }
+    public RocksOptions Options { get; }
 
     /// <summary>The most that the level below level 0 is to hold.</summary>
     public long FirstLevelBytes { get; }
-
-    public FlushOptions FlushOptions { get; }
-
-    /// <summary>Options of a flush that the caller does not wait for.</summary>
-    public FlushOptions FlushLaterOptions { get; }
 
     public QuotaListener Quota { get; }
 
@@ -132,33 +114,34 @@ internal sealed class RocksHandles : IDisposable
         var manager = Interlocked.Exchange(ref _bufferManager, IntPtr.Zero);
         if (manager != IntPtr.Zero)
         {
-            Native.Instance.rocksdb_write_buffer_manager_destroy(manager);
-            Native.Instance.rocksdb_cache_destroy(_cache);
+            rocksdb_write_buffer_manager_destroy(manager);
+            rocksdb_cache_destroy(_cache);
+            Options.Dispose();
             Quota.Dispose();
             RocksThreads.OnClosed();
         }
     }
 
-    private static BlockBasedTableOptions CreateTableOptions(IntPtr cache, RaftEngineOptions options)
+    private void SetTableOptions(RaftEngineOptions options)
     {
-        var table = new BlockBasedTableOptions()
-            .SetBlockCache(cache)
-            .SetBlockSize(BlockSize)
-            .SetFilterPolicy(BloomFilterPolicy.Create(BloomBits, false))
-            .SetCacheIndexAndFilterBlocks(true)
-            .SetPinL0FilterAndIndexBlocksInCache(true);
-
-        // Otherwise the rows of active grains would leave memory with each flush. But compactions read cached blocks
-        // without regard to their limit, so a limit that the user has chosen for a slow disk takes precedence.
-        if (options.StateCompactionBytesPerSecond is null)
-        {
-            Native.Instance.rocksdb_block_based_options_set_prepopulate_block_cache(table.Handle, CacheFlushedBlocks);
-        }
-
-        // In parts, so that a cache miss reads 4 KiB and not a whole file's filter or index.
-        table.SetIndexType(BlockBasedTableIndexType.TwoLevelIndex);
-        Native.Instance.rocksdb_block_based_options_set_partition_filters(table.Handle, 1);
-        return table;
+        var table = rocksdb_block_based_options_create();
+        rocksdb_block_based_options_set_block_cache(table, _cache);
+        rocksdb_options_set_block_based_table_factory(Options, table);
+        rocksdb_block_based_options_destroy(table);
+        string[] changes =
+        [
+            $"block_size={BlockSize}",
+            $"filter_policy=bloomfilter:{BloomBits}",
+            "cache_index_and_filter_blocks=true",
+            "pin_l0_filter_and_index_blocks_in_cache=true",
+            // Otherwise the rows of active grains would leave memory with each flush. But compactions read cached blocks
+            // without regard to their limit, so a limit that the user has chosen for a slow disk takes precedence.
+            $"prepopulate_block_cache={(options.StateCompactionBytesPerSecond is null ? "kFlushOnly" : "kDisable")}",
+            // In parts, so that a cache miss reads 4 KiB and not a whole file's filter or index.
+            "index_type=kTwoLevelIndexSearch",
+            "partition_filters=true",
+        ];
+        Options.Set($"block_based_table_factory={{{string.Join(';', changes)}}}");
     }
 
     // A level that is smaller than what level 0 brings at once would pass most of it on, a few files at a time, and
@@ -174,10 +157,10 @@ internal sealed class RocksHandles : IDisposable
     // one shard. A charge of 0 lets its table grow with the number of blocks.
     private static IntPtr CreateCache(long bytes)
     {
-        var options = Native.Instance.rocksdb_hyper_clock_cache_options_create((nuint)bytes, 0);
-        Native.Instance.rocksdb_hyper_clock_cache_options_set_num_shard_bits(options, 0);
-        var cache = Native.Instance.rocksdb_cache_create_hyper_clock_opts(options);
-        Native.Instance.rocksdb_hyper_clock_cache_options_destroy(options);
+        var options = rocksdb_hyper_clock_cache_options_create((nint)bytes, 0);
+        rocksdb_hyper_clock_cache_options_set_num_shard_bits(options, 0);
+        var cache = rocksdb_cache_create_hyper_clock_opts(options);
+        rocksdb_hyper_clock_cache_options_destroy(options);
         return cache;
     }
 }

@@ -1,5 +1,3 @@
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <content>
@@ -98,15 +96,14 @@ internal sealed partial class RocksStateStore
     {
         var (last, end) = changes.AfterRun;
         using var iterator = _database.NewIterator();
-        if (iterator.Seek(last).Valid() && iterator.GetKeySpan().SequenceCompareTo(end) < 0)
+        iterator.Seek(last);
+        if (iterator.IsValid && iterator.Key.SequenceCompareTo(end) < 0)
         {
-            end = iterator.Key();
+            end = iterator.Key.ToArray();
         }
 
         // A damaged block looks like the end. The lookups will report it.
-        Native.Instance.rocksdb_iter_get_error(iterator.Handle, out var error);
-        Native.Instance.rocksdb_free(error);
-        return error == IntPtr.Zero ? new Hole(last, end) : null;
+        return iterator.FindError() is null ? new Hole(last, end) : null;
     }
 
     /// <summary>The database has no key between these two, and the write that is under way adds none.</summary>

@@ -1,12 +1,8 @@
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <content>What the store tells replicas about its load: how far compaction lags, and which reads are slow.</content>
 internal sealed partial class RocksStateStore : IStateStoreBacklog, IBackgroundRowReads
 {
-    // Reads only memtables and cached blocks.
-    private const int CacheTier = 1;
     private const long DebtMilliseconds = 200;
     private const int QuickRowsPerRead = 8;
 
@@ -46,7 +42,7 @@ internal sealed partial class RocksStateStore : IStateStoreBacklog, IBackgroundR
     public int RowsPerRead => _slowReads.IsMostlySlow ? 1 : QuickRowsPerRead;
 
     /// <inheritdoc/>
-    public unsafe bool TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
+    public bool TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
     {
         if (_overlay.Find(generation) is { } pending && pending.TryGet(key, mayShare: true, out row))
         {
@@ -67,37 +63,15 @@ internal sealed partial class RocksStateStore : IStateStoreBacklog, IBackgroundR
                 : new byte[StateKeys.PrefixSize + key.Length];
         StateKeys.WriteRow(whole, generation, key);
         using var use = _gate.Enter();
-        fixed (byte* bytes = whole)
+        if (!_database.TryGet(whole, _cached, out row))
         {
-            // The native call, because the wrapper would throw for each row that needs the disk.
-            var native = Native.Instance;
-            row = TakeRow(
-                native.rocksdb_get_pinned(_database.Handle, _cached.Handle, bytes, (nuint)whole.Length, out var error)
-            );
-            if (error != IntPtr.Zero)
-            {
-                native.rocksdb_free(error);
-                return false;
-            }
+            return false;
         }
 
         _slowReads.Add(TimeSpan.Zero);
         _cache.OnLookup(hasReadFile: false);
         _reclaimer.OnRead();
         return true;
-    }
-
-    private static unsafe byte[]? TakeRow(IntPtr slice)
-    {
-        if (slice == IntPtr.Zero)
-        {
-            return null;
-        }
-
-        var bytes = Native.Instance.rocksdb_pinnableslice_value(slice, out var length);
-        var row = new ReadOnlySpan<byte>((void*)bytes, (int)length).ToArray();
-        Native.Instance.rocksdb_pinnableslice_destroy(slice);
-        return row;
     }
 
     private void MeasureDebt()

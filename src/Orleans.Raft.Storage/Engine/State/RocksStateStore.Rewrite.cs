@@ -1,6 +1,3 @@
-using System.Globalization;
-using RocksDbSharp;
-
 namespace Orleans.Raft.Storage.Engine;
 
 /// <summary>
@@ -21,7 +18,7 @@ internal sealed partial class RocksStateStore
     public async Task RewriteAsync(CancellationToken cancellationToken)
     {
         await FlushAsync(cancellationToken).ConfigureAwait(false);
-        var flushed = WithDatabase(() => (long)_database.GetLatestSequenceNumber());
+        var flushed = WithDatabase(() => _database.LastSequence);
         await AwaitReadersAsync(
                 () =>
                     ReadNumber("rocksdb.num-snapshots") == 0
@@ -51,7 +48,7 @@ internal sealed partial class RocksStateStore
             LimitManifest(bytes: 1, growthPercent: 0);
             using (_gate.Enter())
             {
-                _database.Put(StateKeys.Owner, _database.Get(StateKeys.Owner), null, _writeOptions);
+                _database.Put(StateKeys.Owner, _database.Get(StateKeys.Owner));
             }
 
             await FlushAsync(cancellationToken).ConfigureAwait(false);
@@ -62,15 +59,10 @@ internal sealed partial class RocksStateStore
         }
     }
 
-    private void LimitManifest(ulong bytes, int growthPercent)
+    private void LimitManifest(long bytes, int growthPercent)
     {
         using var use = _gate.Enter();
-        Native.Instance.rocksdb_set_db_options(
-            _database.Handle,
-            2,
-            ["max_manifest_file_size", "max_manifest_space_amp_pct"],
-            [bytes.ToString(CultureInfo.InvariantCulture), growthPercent.ToString(CultureInfo.InvariantCulture)]
-        );
+        _database.SetDatabaseOptions(["max_manifest_file_size", "max_manifest_space_amp_pct"], [bytes, growthPercent]);
     }
 
     private async Task AwaitReadersAsync(Func<bool> areGone, CancellationToken cancellationToken)

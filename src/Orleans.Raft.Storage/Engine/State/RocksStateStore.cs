@@ -1,9 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.ExceptionServices;
-using System.Runtime.InteropServices;
-using RocksDbSharp;
-using IOException = System.IO.IOException;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -19,9 +16,6 @@ internal sealed partial class RocksStateStore
         IDamageReporter,
         ISizedStateStore
 {
-    // Reads only flushed data. RocksDB's own log is off, so that is what survives a crash.
-    private const int PersistedTier = 2;
-
     // Longer keys are put together on the heap.
     private const int ShortKey = 256;
 
@@ -40,8 +34,7 @@ internal sealed partial class RocksStateStore
     private readonly RocksDb _database;
     private readonly DatabaseCloseGuard _gate;
     private readonly FreeSpaceMonitor _freeSpace;
-    private readonly ReadOptions _persisted = new ReadOptions().SetReadTier(PersistedTier);
-    private readonly WriteOptions _writeOptions = new WriteOptions().DisableWal(1);
+    private readonly RocksReadOptions _persisted = new(ReadTier.Persisted);
     private readonly SemaphoreSlim _flushing = new(1);
     private readonly StateOverlay _overlay;
     private readonly SpaceReclaimer _reclaimer;
@@ -49,7 +42,7 @@ internal sealed partial class RocksStateStore
     private readonly Thread _writer;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private readonly ReadOptions _cached = new ReadOptions().SetReadTier(CacheTier);
+    private readonly RocksReadOptions _cached = new(ReadTier.Cache);
     private readonly RowReaderThreads _readers = new();
     private readonly SlowReadDetector _slowReads = new(TimeProvider.System);
     private readonly CacheMonitor _cache;
@@ -81,7 +74,6 @@ internal sealed partial class RocksStateStore
         _placement = new IngestionPlacement(database, handles);
         _gate = new DatabaseCloseGuard(path);
         _reclaimer = new SpaceReclaimer(path, database, _gate, options);
-        Native.Instance.rocksdb_writeoptions_set_no_slowdown(_writeOptions.Handle, 1);
         _writer = new Thread(Write) { IsBackground = true, Name = "raft-state-writer" };
     }
 
@@ -100,7 +92,7 @@ internal sealed partial class RocksStateStore
             using var iterator = _database.NewIterator();
             for (
                 iterator.Seek(StateKeys.FirstApplied);
-                iterator.Valid() && StateKeys.TryReadApplied(iterator.GetKeySpan(), out var generation);
+                iterator.IsValid && StateKeys.TryReadApplied(iterator.Key, out var generation);
                 iterator.Next()
             )
             {
@@ -111,7 +103,7 @@ internal sealed partial class RocksStateStore
             ThrowIfDamaged(iterator);
             for (
                 iterator.Seek(StateKeys.FirstRow(0));
-                iterator.Valid() && StateKeys.TryReadRow(iterator.GetKeySpan(), out var generation);
+                iterator.IsValid && StateKeys.TryReadRow(iterator.Key, out var generation);
                 iterator.Seek(StateKeys.FirstRow(generation + 1))
             )
             {
@@ -166,25 +158,7 @@ internal sealed partial class RocksStateStore
             : null;
     }
 
-    private string[] ListTables()
-    {
-        var native = Native.Instance;
-        var files = native.rocksdb_livefiles(_database.Handle);
-        try
-        {
-            return
-            [
-                .. Enumerable
-                    .Range(0, native.rocksdb_livefiles_count(files))
-                    .Select(at => Marshal.PtrToStringUTF8(native.rocksdb_livefiles_name(files, at)))
-                    .Select(name => Path.Join(_path, Path.GetFileName(name))),
-            ];
-        }
-        finally
-        {
-            native.rocksdb_livefiles_destroy(files);
-        }
-    }
+    private string[] ListTables() => Array.ConvertAll(_database.ListFiles(), file => Path.Join(_path, file.Name));
 
     public AppliedState GetApplied(long generation) =>
         _overlay.Find(generation)?.FindApplied() ?? ReadApplied(generation, null);
@@ -210,7 +184,7 @@ internal sealed partial class RocksStateStore
         var use = _gate.Enter();
         var number = _gaps.Number;
         var pending = PendingGeneration.Capture(generations, _overlay.Find, _database, out var snapshot);
-        var options = new ReadOptions().SetSnapshot(snapshot).SetReadTier(isCachedOnly ? CacheTier : 0);
+        var options = new RocksReadOptions(isCachedOnly ? ReadTier.Cache : ReadTier.All, snapshot);
         return
         [
             .. generations.Select(
@@ -235,7 +209,7 @@ internal sealed partial class RocksStateStore
     {
         var use = _gate.Enter();
         var number = _gaps.Number;
-        Snapshot? snapshot = null;
+        RocksSnapshot? snapshot = null;
         var pending = _overlay.Find(generation)?.Capture(_database, out snapshot);
         snapshot ??= _database.CreateSnapshot();
 
@@ -245,7 +219,7 @@ internal sealed partial class RocksStateStore
                 this,
                 generation,
                 snapshot,
-                new ReadOptions().SetSnapshot(snapshot),
+                new RocksReadOptions(ReadTier.All, snapshot),
                 pending,
                 number,
                 use
@@ -373,7 +347,7 @@ internal sealed partial class RocksStateStore
         Volatile.Read(ref _failure)
         ?? new LogStoreException($"{_path}: the state store is closed; nothing was written.");
 
-    private AppliedState ReadApplied(long generation, ReadOptions? options)
+    private AppliedState ReadApplied(long generation, RocksReadOptions? options)
     {
         using var use = _gate.Enter();
         try
@@ -386,7 +360,7 @@ internal sealed partial class RocksStateStore
         }
     }
 
-    private byte[]? Get(long generation, ReadOnlySpan<byte> key, ReadOptions? options)
+    private byte[]? Get(long generation, ReadOnlySpan<byte> key, RocksReadOptions? options)
     {
         Span<byte> whole =
             key.Length <= ShortKey
@@ -402,10 +376,10 @@ internal sealed partial class RocksStateStore
         try
         {
             var began = Stopwatch.GetTimestamp();
-            var blocks = CacheMonitor.CountBlockReads();
+            var blocks = RocksCounters.BlockReads;
             var value = Read(whole, options);
             _slowReads.OnRead(began);
-            _cache.OnLookup(hasReadFile: CacheMonitor.CountBlockReads() != blocks);
+            _cache.OnLookup(hasReadFile: RocksCounters.BlockReads != blocks);
             _reclaimer.OnRead();
             return value;
         }
@@ -415,13 +389,13 @@ internal sealed partial class RocksStateStore
         }
     }
 
-    private byte[]? Read(ReadOnlySpan<byte> key, ReadOptions? options)
+    private byte[]? Read(ReadOnlySpan<byte> key, RocksReadOptions? options)
     {
         while (true)
         {
             try
             {
-                return _database.Get(key, null, options);
+                return _database.Get(key, options);
             }
             catch (RocksDbException e) when (MayGetFile(e))
             {
@@ -445,7 +419,7 @@ internal sealed partial class RocksStateStore
         {
             try
             {
-                _database.Flush(_handles.FlushOptions);
+                _database.Flush();
                 return true;
             }
             catch (RocksDbException e) when (MayGetRoom(e))
@@ -508,11 +482,11 @@ internal sealed partial class RocksStateStore
     private static bool IsUnused(RocksDb database, int tables)
     {
         using var iterator = database.NewIterator();
-        var isEmpty = !iterator.SeekToFirst().Valid();
+        iterator.Seek([]);
 
         // A damaged block looks like the end.
-        Native.Instance.rocksdb_iter_get_error(iterator.Handle);
-        return tables <= 1 && isEmpty;
+        iterator.ThrowIfFailed();
+        return tables <= 1 && !iterator.IsValid;
     }
 
     private void BindToStore(Guid storeId, int tables)
@@ -526,8 +500,8 @@ internal sealed partial class RocksStateStore
         {
             // A start without room fails, as it does on a full disk.
             _handles.Quota.IsWaiting = false;
-            _database.Put(StateKeys.Owner, storeId.ToByteArray(), null, _writeOptions);
-            _database.Flush(_handles.FlushOptions);
+            _database.Put(StateKeys.Owner, storeId.ToByteArray());
+            _database.Flush();
             _handles.Quota.IsWaiting = true;
         }
     }
@@ -535,26 +509,22 @@ internal sealed partial class RocksStateStore
     /// <summary>
     /// An iterator that meets a damaged block ends as if there were no more rows; only this call reports it.
     /// </summary>
-    private void ThrowIfDamaged(Iterator iterator)
+    private void ThrowIfDamaged(RocksIterator iterator)
     {
-        try
+        if (iterator.FindError() is { } error)
         {
-            Native.Instance.rocksdb_iter_get_error(iterator.Handle);
-        }
-        catch (RocksDbException e)
-        {
-            throw Met("rows in a scan", e);
+            throw Met("rows in a scan", error);
         }
     }
 
     /// <summary>
     /// Like <see cref="ThrowIfDamaged"/>, but pauses and returns true if a new iterator may get further.
     /// </summary>
-    private bool PauseIfOutOfFiles(Iterator iterator)
+    private bool PauseIfOutOfFiles(RocksIterator iterator)
     {
         try
         {
-            Native.Instance.rocksdb_iter_get_error(iterator.Handle);
+            iterator.ThrowIfFailed();
             return false;
         }
         catch (RocksDbException e) when (MayGetFile(e))
@@ -578,7 +548,7 @@ internal sealed partial class RocksStateStore
                 if (!TryIngest(taken))
                 {
                     using var writing = _gaps.BeginWrite();
-                    using var batch = new RocksDbSharp.WriteBatch();
+                    using var batch = new RocksBatch();
                     foreach (var (generation, rows) in taken)
                     {
                         Add(batch, generation, rows, writing);
@@ -602,19 +572,14 @@ internal sealed partial class RocksStateStore
         }
     }
 
-    private static void Add(
-        RocksDbSharp.WriteBatch into,
-        long generation,
-        PendingRows rows,
-        DeletedKeyRanges.Writing writing
-    )
+    private static void Add(RocksBatch into, long generation, PendingRows rows, DeletedKeyRanges.Writing writing)
     {
         if (rows.HidesStored)
         {
             var first = StateKeys.FirstRow(generation);
             var end = StateKeys.FirstRow(generation + 1);
             into.Delete(StateKeys.Applied(generation));
-            into.DeleteRange(first, (ulong)first.Length, end, (ulong)end.Length);
+            into.DeleteRange(first, end);
         }
 
         rows.ForEach(
@@ -643,14 +608,14 @@ internal sealed partial class RocksStateStore
         }
     }
 
-    private void WriteWhenNotStalled(RocksDbSharp.WriteBatch batch)
+    private void WriteWhenNotStalled(RocksBatch batch)
     {
         Stall? stall = null;
         while (true)
         {
             try
             {
-                _database.Write(batch, _writeOptions);
+                _database.Write(batch);
                 return;
             }
             catch (RocksDbException e) when (MayGetRoom(e))
@@ -677,11 +642,10 @@ internal sealed partial class RocksStateStore
     /// When RocksDB throttles writes, it charges a refused write against the rate as if it had succeeded. A write that
     /// is retried before its delay has passed would be refused for ever.
     /// </summary>
-    private bool IsTooEarly(RocksDbSharp.WriteBatch batch, long refused)
+    private bool IsTooEarly(RocksBatch batch, long refused)
     {
         var rate = ReadNumber("rocksdb.actual-delayed-write-rate");
-        Native.Instance.rocksdb_writebatch_data(batch.Handle, out var bytes);
-        return Stopwatch.GetElapsedTime(refused).TotalSeconds * rate < 2.0 * bytes && rate > 0;
+        return Stopwatch.GetElapsedTime(refused).TotalSeconds * rate < 2.0 * batch.Bytes && rate > 0;
     }
 
     /// <summary>
@@ -706,8 +670,7 @@ internal sealed partial class RocksStateStore
     /// <summary>How often flushing or merging files has failed.</summary>
     private long CountBackgroundErrors() => ReadNumber("rocksdb.background-errors");
 
-    internal long ReadNumber(string property) =>
-        long.Parse(_database.GetProperty(property), CultureInfo.InvariantCulture);
+    internal long ReadNumber(string property) => _database.ReadNumber(property);
 
     private LogStoreException Fail(Exception cause)
     {
@@ -739,7 +702,7 @@ internal sealed partial class RocksStateStore
             if (use is not null && !TryStartFlush())
             {
                 var bytes = ReadNumber("rocksdb.cur-size-all-mem-tables");
-                _handles.Quota.FlushIfFits(bytes, () => _database.Flush(_handles.FlushOptions));
+                _handles.Quota.FlushIfFits(bytes, () => _database.Flush());
             }
         }
         catch (RocksDbException e)
@@ -757,7 +720,7 @@ internal sealed partial class RocksStateStore
     {
         try
         {
-            _database.Flush(_handles.FlushLaterOptions);
+            _database.Flush(waits: false);
             return true;
         }
         catch (RocksDbException e) when (e.Message.Contains("Writes have been stopped", StringComparison.Ordinal))
@@ -769,7 +732,7 @@ internal sealed partial class RocksStateStore
     public long MeasureRows(long generation)
     {
         using var use = _gate.Enter();
-        return _reclaimer.Measure(StateKeys.FirstRow(generation), StateKeys.FirstRow(generation + 1));
+        return _database.Measure(StateKeys.FirstRow(generation), StateKeys.FirstRow(generation + 1));
     }
 
     public (long Free, long Size)? MeasureVolume()

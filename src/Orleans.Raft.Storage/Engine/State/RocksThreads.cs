@@ -1,4 +1,4 @@
-using RocksDbSharp;
+using static Orleans.Raft.Storage.Engine.RocksLibrary;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -22,17 +22,16 @@ internal static class RocksThreads
     {
         lock (Gate)
         {
-            var native = Native.Instance;
             var flushes = Math.Max(1, Jobs / 4);
             var most = 2 * Math.Max(Jobs, Environment.ProcessorCount);
             var high = Math.Min(++_databases * flushes, most);
             var low = Math.Min(_databases * (Jobs - flushes), most);
-            var pools = native.rocksdb_create_default_env();
-            high = Math.Max(high, native.rocksdb_env_get_high_priority_background_threads(pools));
-            low = Math.Max(low, native.rocksdb_env_get_low_priority_background_threads(pools));
-            native.rocksdb_env_set_high_priority_background_threads(pools, high);
-            native.rocksdb_env_set_low_priority_background_threads(pools, low);
-            native.rocksdb_env_destroy(pools);
+            var pools = rocksdb_create_default_env();
+            high = Math.Max(high, rocksdb_env_get_high_priority_background_threads(pools));
+            low = Math.Max(low, rocksdb_env_get_low_priority_background_threads(pools));
+            rocksdb_env_set_high_priority_background_threads(pools, high);
+            rocksdb_env_set_low_priority_background_threads(pools, low);
+            rocksdb_env_destroy(pools);
         }
     }
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -23,8 +22,8 @@ internal sealed partial class RocksStateStore
     private sealed class RocksView(
         RocksStateStore store,
         long generation,
-        Snapshot snapshot,
-        ReadOptions options,
+        RocksSnapshot snapshot,
+        RocksReadOptions options,
         PendingView? pending,
         long number,
         DatabaseCloseGuard.Use? held
@@ -43,7 +42,7 @@ internal sealed partial class RocksStateStore
         public void BypassCache()
         {
             _bypassesCache = true;
-            options.SetFillCache(false);
+            options.BypassCache();
         }
 
         public AppliedState ReadApplied()
@@ -84,7 +83,7 @@ internal sealed partial class RocksStateStore
             var end = to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to);
             var parts = DeletedKeyRanges.Around(_gaps, number, first, end);
             var last = default(byte[]);
-            var skipped = DeletedKeyRanges.SkippedDeletions;
+            var skipped = RocksCounters.SkippedDeletions;
             var seeks = 0;
             foreach (var part in isBackward ? parts.Reverse() : parts)
             {
@@ -104,7 +103,7 @@ internal sealed partial class RocksStateStore
             // After a change of threads the count is wrong, which at worst reports a gap that saves nothing.
             void OnReached(byte[]? key)
             {
-                var now = DeletedKeyRanges.SkippedDeletions;
+                var now = RocksCounters.SkippedDeletions;
                 if (now - skipped >= DeletedKeyRanges.LeastDeletions || seeks > 1)
                 {
                     var (low, high) = isBackward ? (key, last) : (last, key);
@@ -127,24 +126,19 @@ internal sealed partial class RocksStateStore
             using var use = store._gate.Enter();
             for (var isOver = false; !isOver; )
             {
-                var reading = NewOptions().SetIterateLowerBound(first).SetIterateUpperBound(end);
-                using (var iterator = store._database.NewIterator(null, reading))
+                using var reading = NewOptions().Between(first, end);
+                using var iterator = store._database.NewIterator(reading);
+                var began = Stopwatch.GetTimestamp();
+                iterator.SeekToLast();
+                store._slowReads.OnRead(began);
+                for (; iterator.IsValid; iterator.Previous())
                 {
-                    var began = Stopwatch.GetTimestamp();
-                    iterator.SeekToLast();
-                    store._slowReads.OnRead(began);
-                    for (; iterator.Valid(); iterator.Prev())
-                    {
-                        store._reclaimer.OnRead();
-                        end = iterator.Key();
-                        yield return new StateRow(end[StateKeys.PrefixSize..], iterator.Value());
-                    }
-
-                    isOver = !MustRepeat(iterator);
+                    store._reclaimer.OnRead();
+                    end = iterator.Key.ToArray();
+                    yield return new StateRow(end[StateKeys.PrefixSize..], iterator.Value.ToArray());
                 }
 
-                // The options own the bounds' native copies.
-                GC.KeepAlive(reading);
+                isOver = !MustRepeat(iterator);
             }
         }
 
@@ -155,28 +149,28 @@ internal sealed partial class RocksStateStore
             // Without the bound, a seek steps over all deleted rows up to the next live one, wherever that is.
             // Snapshots, checksums and splits read everything once, and would push what others need out of the cache.
             // So only the beginning of a scan fills it.
-            var reading = NewOptions().SetIterateUpperBound(end).SetFillCache(fillsCache);
+            using var reading = (fillsCache ? NewOptions() : NewOptions().BypassCache()).Between([], end);
             var limit = fillsCache ? CachedScanBytes : IteratorBytes;
-            for (var next = first; next is not null; limit = IteratorBytes, reading.SetFillCache(false))
+            for (var next = first; next is not null; limit = IteratorBytes, reading.BypassCache())
             {
-                using var iterator = store._database.NewIterator(null, reading);
+                using var iterator = store._database.NewIterator(reading);
                 var began = Stopwatch.GetTimestamp();
                 var bytes = 0L;
                 var start = next;
                 var last = default(byte[]);
                 iterator.Seek(start);
                 store._slowReads.OnRead(began);
-                for (next = null; iterator.Valid(); iterator.Next())
+                for (next = null; iterator.IsValid; iterator.Next())
                 {
                     if (bytes >= limit || (bytes > 0 && Stopwatch.GetElapsedTime(began) >= IteratorAge))
                     {
-                        next = iterator.Key();
+                        next = iterator.Key.ToArray();
                         break;
                     }
 
                     store._reclaimer.OnRead();
-                    var key = iterator.GetKeySpan()[StateKeys.PrefixSize..].ToArray();
-                    var value = iterator.Value();
+                    var key = iterator.Key[StateKeys.PrefixSize..].ToArray();
+                    var value = iterator.Value.ToArray();
                     bytes += StateKeys.PrefixSize + key.Length + value.Length;
                     last = key;
                     yield return new StateRow(key, value);
@@ -187,38 +181,24 @@ internal sealed partial class RocksStateStore
                     next = last is null ? start : [.. RowKey(last), 0];
                 }
             }
-
-            // The options own the bound's native copy.
-            GC.KeepAlive(reading);
         }
 
-        private ReadOptions NewOptions()
-        {
-            var reading = new ReadOptions().SetSnapshot(snapshot);
-            if (IsCachedOnly)
-            {
-                // Otherwise the last iterator on a compacted file would delete it.
-                Native.Instance.rocksdb_readoptions_set_background_purge_on_iterator_cleanup(reading.Handle, 1);
-                reading.SetReadTier(CacheTier);
-            }
-
-            return reading;
-        }
+        private RocksReadOptions NewOptions() => new(IsCachedOnly ? ReadTier.Cache : ReadTier.All, snapshot);
 
         private byte[]? GetCached(ReadOnlySpan<byte> key)
         {
-            var row = store._database.Get(RowKey(key.ToArray()), readOptions: options);
+            var row = store._database.Get(RowKey(key.ToArray()), options);
             store._cache.OnLookup(hasReadFile: false);
             store._reclaimer.OnRead();
             return row;
         }
 
         // Throws if the iterator has ended with an error that waiting does not mend.
-        private bool MustRepeat(Iterator iterator)
+        private bool MustRepeat(RocksIterator iterator)
         {
             if (IsCachedOnly)
             {
-                Native.Instance.rocksdb_iter_get_error(iterator.Handle);
+                iterator.ThrowIfFailed();
                 return false;
             }
 
@@ -241,6 +221,7 @@ internal sealed partial class RocksStateStore
                 // The snapshot must be released before the database closes; the other order crashes the process.
                 if (held is { } use)
                 {
+                    options.Dispose();
                     snapshot.Dispose();
                     use.Dispose();
                 }

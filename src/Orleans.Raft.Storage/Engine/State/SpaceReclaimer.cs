@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Globalization;
 using System.Numerics;
-using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -21,9 +19,6 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
     // default is 25 files a step.
     private const int MostFilesInStep = 25;
     private const int LeastFilesInStep = 2;
-
-    // RocksDB's number for a compaction that also rewrites each file of the last level.
-    private const byte ForceLastLevel = 2;
 
     private readonly FullCompactionPolicy _policy = new(leastBytes: options.StateFileBytes / 2);
     private readonly ConcurrentQueue<long> _deleted = new();
@@ -95,7 +90,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
                 {
                     using (use)
                     {
-                        Native.Instance.rocksdb_disable_manual_compaction(database.Handle);
+                        database.EndCompactions();
                     }
                 });
             }
@@ -154,7 +149,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
         // A compaction that runs out of room would fail the store's writes.
         if (Room > options.ReserveBytes / 2 + Math.Min(ReadFiles().Bytes, 2 * _step))
         {
-            Compact(null, null, rewritesAll: true);
+            database.Compact(rewritesAll: true);
         }
 
         asked.SetResult();
@@ -169,7 +164,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
         var reads = Interlocked.Exchange(ref _reads, 0);
         if (_policy.IsDue(start, files, written, freed, Room, LeastFilesInStep * options.StateFileBytes, reads))
         {
-            Compact(null, null);
+            database.Compact();
             _policy.OnCompacted(_clock.Elapsed, _clock.Elapsed - start, files.Bytes, ReadFiles().Bytes);
         }
     }
@@ -187,7 +182,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
         {
             if (step != _step)
             {
-                database.SetOptions([new("max_compaction_bytes", step.ToString(CultureInfo.InvariantCulture))]);
+                database.SetOption("max_compaction_bytes", step);
                 _step = step;
             }
         }
@@ -197,98 +192,26 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
         }
     }
 
-    /// <summary>Bytes of the files between two prefixes, roughly. The caller must have entered the gate.</summary>
-    public unsafe long Measure(byte[] first, byte[] end)
-    {
-        var length = (nuint)StateKeys.PrefixSize;
-        var bytes = 0L;
-        fixed (
-            byte* from = first,
-                to = end
-        )
-        {
-            var starts = (nint)from;
-            var ends = (nint)to;
-            Native.Instance.rocksdb_approximate_sizes(
-                database.Handle,
-                1,
-                (nint)(&starts),
-                (nint)(&length),
-                (nint)(&ends),
-                (nint)(&length),
-                (nint)(&bytes),
-                out var error
-            );
-            Native.Instance.rocksdb_free(error);
-        }
-
-        return bytes;
-    }
-
     // A small range would cost the rewriting of a whole file, so it only counts as garbage.
     private void Reclaim(byte[] first, byte[] end)
     {
-        var bytes = Measure(first, end);
+        var bytes = database.Measure(first, end);
         if (bytes < options.StateFileBytes / 4)
         {
             OnFreed(bytes);
         }
         else
         {
-            Compact(first, end);
+            database.Compact(first, end);
         }
-    }
-
-    // Reports no error: RocksDB keeps it, and fails the next write with it. Null keys stand for the whole database.
-    private void Compact(byte[]? first, byte[]? end, bool rewritesAll = false)
-    {
-        var native = Native.Instance;
-        var settings = native.rocksdb_compactoptions_create();
-
-        // Otherwise it first waits for other compactions, which can't be aborted and never end on a full disk.
-        native.rocksdb_compactoptions_set_allow_write_stall(settings, 1);
-        if (rewritesAll)
-        {
-            native.rocksdb_compactoptions_set_bottommost_level_compaction(settings, ForceLastLevel);
-        }
-
-        native.rocksdb_compact_range_opt(
-            database.Handle,
-            settings,
-            first,
-            (nuint)(first?.Length ?? 0),
-            end,
-            (nuint)(end?.Length ?? 0)
-        );
-        native.rocksdb_compactoptions_destroy(settings);
     }
 
     private StateFiles ReadFiles()
     {
-        var native = Native.Instance;
-        var deletions = database.GetProperty("rocksdb.num-deletes-active-mem-table");
-        var bytes = 0L;
-        var rows = long.Parse(deletions, CultureInfo.InvariantCulture);
-        var oldRows = 0L;
-        var lastLevel = 1;
-        var files = native.rocksdb_livefiles(database.Handle);
-        try
-        {
-            for (var i = native.rocksdb_livefiles_count(files) - 1; i >= 0; i--)
-            {
-                var level = native.rocksdb_livefiles_level(files, i);
-                var entries = (long)native.rocksdb_livefiles_entries(files, i);
-                (oldRows, lastLevel) = level > lastLevel ? (0, level) : (oldRows, lastLevel);
-                oldRows += level == lastLevel ? entries : 0;
-                rows += entries;
-                bytes += (long)native.rocksdb_livefiles_size(files, i);
-            }
-        }
-        finally
-        {
-            native.rocksdb_livefiles_destroy(files);
-        }
-
-        return new StateFiles(bytes, oldRows, rows - oldRows);
+        var files = database.ListFiles();
+        var lastLevel = files.Select(static file => file.Level).Append(1).Max();
+        var oldRows = files.Where(file => file.Level == lastLevel).Sum(static file => file.Entries);
+        var rows = files.Sum(static file => file.Entries) + database.ReadNumber("rocksdb.num-deletes-active-mem-table");
+        return new StateFiles(files.Sum(static file => file.Bytes), oldRows, rows - oldRows);
     }
 }

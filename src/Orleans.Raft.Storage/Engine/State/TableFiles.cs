@@ -1,5 +1,4 @@
-using System.Text;
-using RocksDbSharp;
+using static Orleans.Raft.Storage.Engine.RocksLibrary;
 
 namespace Orleans.Raft.Storage.Engine;
 
@@ -7,10 +6,10 @@ namespace Orleans.Raft.Storage.Engine;
 /// <param name="database">The database.</param>
 /// <param name="options">Its options.</param>
 /// <param name="newPath">Gives the path of a further file.</param>
-internal sealed class TableFiles(RocksDb database, DbOptions options, Func<string> newPath) : IDisposable
+internal sealed class TableFiles(RocksDb database, RocksOptions options, Func<string> newPath) : IDisposable
 {
     // In small pieces, so that the log's fsyncs don't queue behind a whole file.
-    private const ulong SyncEvery = 1 << 20;
+    private const long SyncEvery = 1 << 20;
 
     private readonly List<string> _files = [];
     private nint _writer;
@@ -20,32 +19,17 @@ internal sealed class TableFiles(RocksDb database, DbOptions options, Func<strin
 
     public int Count => _files.Count;
 
-    public unsafe void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        fixed (
-            byte* keyBytes = key,
-                valueBytes = value
-        )
-        {
-            Native.Instance.rocksdb_sstfilewriter_put(
-                Open(),
-                (nint)keyBytes,
-                (nuint)key.Length,
-                (nint)valueBytes,
-                (nuint)value.Length
-            );
-        }
-
+        rocksdb_sstfilewriter_put(Open(), key, key.Length, value, value.Length, out var error);
+        Check(error);
         Bytes += key.Length + value.Length;
     }
 
-    public unsafe void Delete(ReadOnlySpan<byte> key)
+    public void Delete(ReadOnlySpan<byte> key)
     {
-        fixed (byte* keyBytes = key)
-        {
-            Native.Instance.rocksdb_sstfilewriter_delete(Open(), (nint)keyBytes, (nuint)key.Length);
-        }
-
+        rocksdb_sstfilewriter_delete(Open(), key, key.Length, out var error);
+        Check(error);
         Bytes += key.Length;
     }
 
@@ -54,7 +38,8 @@ internal sealed class TableFiles(RocksDb database, DbOptions options, Func<strin
     {
         if (_writer != 0)
         {
-            Native.Instance.rocksdb_sstfilewriter_finish(_writer);
+            rocksdb_sstfilewriter_finish(_writer, out var error);
+            Check(error);
             Close();
         }
     }
@@ -96,22 +81,17 @@ internal sealed class TableFiles(RocksDb database, DbOptions options, Func<strin
         Bytes = 0;
     }
 
-    // The binding would pass a string in Windows' code page, and RocksDB reads UTF-8 everywhere.
-    private static byte[] NativePathOf(string path) => Encoding.UTF8.GetBytes(path + '\0');
-
-    private unsafe nint Open()
+    private nint Open()
     {
         if (_writer == 0)
         {
-            var files = new EnvOptions();
-            Native.Instance.rocksdb_envoptions_set_bytes_per_sync(files.Handle, SyncEvery);
-            _writer = Native.Instance.rocksdb_sstfilewriter_create(files.Handle, options.Handle);
-            GC.KeepAlive(files);
+            var files = rocksdb_envoptions_create();
+            rocksdb_envoptions_set_bytes_per_sync(files, SyncEvery);
+            _writer = rocksdb_sstfilewriter_create(files, options);
+            rocksdb_envoptions_destroy(files);
             _files.Add(newPath());
-            fixed (byte* file = NativePathOf(_files[^1]))
-            {
-                Native.Instance.rocksdb_sstfilewriter_open(_writer, (nint)file);
-            }
+            rocksdb_sstfilewriter_open(_writer, _files[^1], out var error);
+            Check(error);
         }
 
         return _writer;
@@ -121,31 +101,17 @@ internal sealed class TableFiles(RocksDb database, DbOptions options, Func<strin
     {
         if (_writer != 0)
         {
-            Native.Instance.rocksdb_sstfilewriter_destroy(_writer);
+            rocksdb_sstfilewriter_destroy(_writer);
             _writer = 0;
         }
     }
 
-    private unsafe void Ingest(bool byLink)
+    private void Ingest(bool byLink)
     {
-        var paths = _files.ConvertAll(NativePathOf);
-        var settings = new IngestExternalFileOptions().SetMoveFiles(byLink);
-        fixed (byte* first = paths.SelectMany(static path => path).ToArray())
-        {
-            var starts = new nint[paths.Count];
-            for (var at = 0; at < starts.Length; at++)
-            {
-                starts[at] = at == 0 ? (nint)first : starts[at - 1] + paths[at - 1].Length;
-            }
-
-            Native.Instance.rocksdb_ingest_external_file(
-                database.Handle,
-                starts,
-                (nuint)starts.Length,
-                settings.Handle
-            );
-        }
-
-        GC.KeepAlive(settings);
+        var settings = rocksdb_ingestexternalfileoptions_create();
+        rocksdb_ingestexternalfileoptions_set_move_files(settings, Convert.ToByte(byLink));
+        rocksdb_ingest_external_file(database.Handle, [.. _files], _files.Count, settings, out var error);
+        rocksdb_ingestexternalfileoptions_destroy(settings);
+        Check(error);
     }
 }

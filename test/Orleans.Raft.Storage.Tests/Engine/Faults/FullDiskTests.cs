@@ -160,13 +160,13 @@ public sealed class FullDiskTests(ITestOutputHelper output)
         );
         disk.Fill();
         var applied = 0L;
-        while (state.Database().GetProperty("rocksdb.num-immutable-mem-table") != "3")
+        while (state.Database().ReadNumber("rocksdb.num-immutable-mem-table") != 3)
         {
             await WriteAsync(state, ++applied);
             await Until.TrueAsync(
                 () =>
-                    state.Database().GetProperty("rocksdb.num-entries-active-mem-table") != "0"
-                    || state.Database().GetProperty("rocksdb.num-immutable-mem-table") == $"{applied}",
+                    state.Database().ReadNumber("rocksdb.num-entries-active-mem-table") != 0
+                    || state.Database().ReadNumber("rocksdb.num-immutable-mem-table") == applied,
                 "the row is in the database"
             );
             state.RepeatFlush();
@@ -240,13 +240,9 @@ public sealed class FullDiskTests(ITestOutputHelper output)
         state.StallTimeout = TimeSpan.FromSeconds(1);
 
         // Two unmerged files are too many already: writes wait until they are merged with all that is there.
-        state
-            .Database()
-            .SetOptions([
-                new("level0_file_num_compaction_trigger", "2"),
-                new("level0_slowdown_writes_trigger", "2"),
-                new("level0_stop_writes_trigger", "2"),
-            ]);
+        state.Database().SetOption("level0_file_num_compaction_trigger", 2);
+        state.Database().SetOption("level0_slowdown_writes_trigger", 2);
+        state.Database().SetOption("level0_stop_writes_trigger", 2);
         for (var row = 1; row <= Rows; row++)
         {
             await WriteAsync(state, row);
@@ -292,7 +288,7 @@ public sealed class FullDiskTests(ITestOutputHelper output)
     }
 
     private static bool HasRefused(IStateStore state) =>
-        ((RocksStateStore)state).Database().GetProperty("rocksdb.background-errors") != "0";
+        ((RocksStateStore)state).Database().ReadNumber("rocksdb.background-errors") != 0;
 
     private static byte[] Payload(long index)
     {

@@ -32,7 +32,7 @@ public sealed class InspectorTests(ITestOutputHelper output) : IDisposable
         var state = Directory.CreateDirectory(Path.Combine(_directory.Path, "state")).FullName;
         if (isMade)
         {
-            RocksDbSharp.RocksDb.Open(new RocksDbSharp.DbOptions().SetCreateIfMissing(), state).Dispose();
+            RocksDb.Open(new RocksOptions().Set("create_if_missing=true"), state).Dispose();
         }
 
         var report = EngineInspector.Inspect(_directory.Path);

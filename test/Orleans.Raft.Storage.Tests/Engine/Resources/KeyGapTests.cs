@@ -37,9 +37,9 @@ public sealed class KeyGapTests : IAsyncLifetime, IDisposable
             await ChangeAsync([], Enumerable.Range(1 + (200 * round), 200));
             using var view = _store.OpenView(Generation);
             await (isOvertaken ? ChangeAsync([1999], []) : Task.CompletedTask);
-            var before = DeletedKeyRanges.SkippedDeletions;
+            var before = RocksCounters.SkippedDeletions;
             Assert.Equal(_model.ToList(), Scan(view, 0, 2000, isBackward));
-            Assert.InRange(DeletedKeyRanges.SkippedDeletions - before, 200, isOvertaken ? 400 : 200);
+            Assert.InRange(RocksCounters.SkippedDeletions - before, 200, isOvertaken ? 400 : 200);
         }
     }
 

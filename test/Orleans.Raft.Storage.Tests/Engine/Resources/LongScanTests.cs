@@ -27,7 +27,7 @@ public sealed class LongScanTests
             if (++read == 1)
             {
                 await FillAsync(store, 2);
-                store.Database().CompactRange((byte[]?)null, null);
+                store.Database().Compact();
                 Assert.True(File.Exists(first));
             }
             else if (read == Rows - 1)

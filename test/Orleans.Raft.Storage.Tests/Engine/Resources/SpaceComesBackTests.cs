@@ -94,9 +94,9 @@ public sealed class SpaceComesBackTests : IDisposable
         await FillAsync(store, generation: 1, Rows);
 
         // The first call only moves the one large file down; the second splits it.
-        store.Database().CompactRange((byte[]?)null, null);
+        store.Database().Compact();
         await FillAsync(store, generation: 1, Rows);
-        store.Database().CompactRange((byte[]?)null, null);
+        store.Database().Compact();
         await Until.TrueAsync(
             () => StoringSilos.SizeOf(disk.Directory) < 64 * MiB && disk.TryLeave(10 << 10),
             "the volume is shrunk"
@@ -115,7 +115,7 @@ public sealed class SpaceComesBackTests : IDisposable
         await store.WriteAsync(batch);
         await store.FlushAsync(default);
         await Until.TrueAsync(() => StoringSilos.SizeOf(disk.Directory) < 36 * MiB, "the rows' space is free");
-        Assert.Equal("0", store.Database().GetProperty("rocksdb.background-errors"));
+        Assert.Equal(0, store.Database().ReadNumber("rocksdb.background-errors"));
     }
 
     [Fact]

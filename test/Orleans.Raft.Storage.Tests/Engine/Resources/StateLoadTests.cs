@@ -143,14 +143,14 @@ public sealed class StateLoadTests : IDisposable
     public async Task The_debt_follows_the_files_that_wait_for_compaction()
     {
         await using var store = Open();
-        store.Database().SetOptions([new("level0_file_num_compaction_trigger", "32")]);
+        store.Database().SetOption("level0_file_num_compaction_trigger", 32);
         for (var file = 0; file < 21; file++)
         {
             await WriteAsync(store, [1]);
         }
 
         await Until.TrueAsync(() => store.Debt is >= 0.4 and <= 0.6, "the debt has risen");
-        store.Database().SetOptions([new("level0_file_num_compaction_trigger", "8")]);
+        store.Database().SetOption("level0_file_num_compaction_trigger", 8);
         await Until.TrueAsync(() => store.Debt == 0, "the debt is paid");
     }
 

@@ -1,7 +1,6 @@
 using Orleans.Configuration;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Engine;
-using RocksDbSharp;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Faults;
@@ -30,21 +29,7 @@ public sealed class BoundedScanTests
 
     private static (int Rows, int Skipped) Count(IEnumerable<StateRow> scan)
     {
-        var native = Native.Instance;
-        var counters = native.rocksdb_perfcontext_create();
-        native.rocksdb_set_perf_level(PerfLevel.EnableCount);
-        try
-        {
-            native.rocksdb_perfcontext_reset(counters);
-            return (
-                scan.Count(),
-                (int)native.rocksdb_perfcontext_metric(counters, PerfMetric.InternalDeleteSkippedCount)
-            );
-        }
-        finally
-        {
-            native.rocksdb_set_perf_level(PerfLevel.Disable);
-            native.rocksdb_perfcontext_destroy(counters);
-        }
+        var before = RocksCounters.SkippedDeletions;
+        return (scan.Count(), (int)(RocksCounters.SkippedDeletions - before));
     }
 }

@@ -40,11 +40,8 @@ public sealed class BulkBatchTests(ITestOutputHelper output) : IAsyncLifetime, I
             await WriteAsync(isBulk: true, [.. Run(run), (KeyOf(Low, 1), [1]), (KeyOf(Entries, 7 - run), [1])]);
         }
 
-        var runs = _store
-            .Database()
-            .GetLiveFilesMetadata()
-            .Where(static file => file.FileDataMetadata.NumEntriesInFile == RunRows);
-        Assert.Equal([6, 6, 6], runs.Select(static file => file.FileMetadata.FileLevel));
+        var runs = _store.Database().ListFiles().Where(static file => file.Entries == RunRows);
+        Assert.Equal([6, 6, 6], runs.Select(static file => file.Level));
         Assert.Empty(Directory.GetFiles(Folder, "incoming-*"));
         AssertModel(_store);
     }

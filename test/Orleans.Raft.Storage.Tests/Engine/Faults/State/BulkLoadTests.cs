@@ -56,11 +56,7 @@ public sealed class BulkLoadTests : IDisposable
             Assert.True(await other.TryAddAsync(Part(part), part == parts - 1 ? Applied : null));
         }
 
-        Assert.InRange(
-            int.Parse(reopened.Database().GetProperty("rocksdb.num-files-at-level6"), null),
-            files,
-            2 * files
-        );
+        Assert.InRange(reopened.Database().ReadNumber("rocksdb.num-files-at-level6"), files, 2 * files);
         Assert.Empty(Unfinished());
     }
 

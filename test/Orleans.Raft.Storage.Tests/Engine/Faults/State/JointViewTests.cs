@@ -33,7 +33,7 @@ public sealed class JointViewTests : IDisposable
             static view => IBackwardView.Scan(view, new byte[] { 1 }, new byte[] { 9 }).Single().Value[0],
         ];
         using var cached = store.OpenViews([1], isCachedOnly: true)[0];
-        Assert.All(reads, read => Assert.Throws<RocksDbSharp.RocksDbException>(() => read(cached)));
+        Assert.All(reads, read => Assert.Throws<RocksDbException>(() => read(cached)));
 
         using var whole = store.OpenViews([1], isCachedOnly: false)[0];
         Assert.All(reads, read => Assert.Equal((6, 6), (read(whole), read(cached))));

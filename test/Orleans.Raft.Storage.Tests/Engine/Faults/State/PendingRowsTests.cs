@@ -1,5 +1,4 @@
 using Orleans.Raft.Storage.Engine;
-using RocksDbSharp;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Faults;
@@ -16,7 +15,8 @@ public sealed class PendingRowsTests : IDisposable
     private readonly TemporaryDirectory _directory = new();
     private readonly RocksDb _database;
 
-    public PendingRowsTests() => _database = RocksDb.Open(new DbOptions().SetCreateIfMissing(), _directory.Path);
+    public PendingRowsTests() =>
+        _database = RocksDb.Open(new RocksOptions().Set("create_if_missing=true"), _directory.Path);
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 8)];
 

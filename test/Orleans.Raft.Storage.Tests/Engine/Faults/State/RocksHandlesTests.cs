@@ -1,7 +1,5 @@
-using System.Globalization;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Engine;
-using RocksDbSharp;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Faults;
@@ -25,11 +23,11 @@ public sealed class RocksHandlesTests
                 database.Put(BitConverter.GetBytes(row), value);
             }
 
-            database.Flush(handles.FlushOptions);
-            database.CompactRange((byte[]?)null, null);
+            database.Flush();
+            database.Compact();
         }
 
-        var cached = long.Parse(database.GetProperty("rocksdb.block-cache-usage"), CultureInfo.InvariantCulture);
+        var cached = database.ReadNumber("rocksdb.block-cache-usage");
         Assert.InRange(cached, 0, 12 << 20);
     }
 }

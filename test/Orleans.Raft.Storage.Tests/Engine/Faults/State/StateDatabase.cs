@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Engine;
-using RocksDbSharp;
 
 namespace Orleans.Raft.Storage.Tests.Faults;
 

@@ -1,6 +1,5 @@
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Engine;
-using RocksDbSharp;
 using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Faults;
@@ -16,13 +15,12 @@ public sealed class StateFilesTests : IDisposable
     public async Task What_the_database_tells_of_its_work_does_not_grow_for_as_long_as_a_silo_runs()
     {
         await using var store = RocksStateStore.Open(_directory.Path, Guid.NewGuid(), new RaftEngineOptions());
-        var flush = new FlushOptions().SetWaitForFlush(true);
         var before = Directory.GetFiles(_directory.Path, "LOG*").Sum(Length);
 
         // Without rows a flush writes nothing but what it tells.
         for (var i = 0; i < 1000; i++)
         {
-            store.Database().Flush(flush);
+            store.Database().Flush();
         }
 
         Assert.Equal(before, Directory.GetFiles(_directory.Path, "LOG*").Sum(Length));

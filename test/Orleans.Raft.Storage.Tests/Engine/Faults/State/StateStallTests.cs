@@ -18,13 +18,9 @@ public sealed class StateStallTests : IDisposable
         await using var store = RocksStateStore.Open(_directory.Path, Guid.NewGuid(), new RaftEngineOptions());
 
         // It asks for them from the first file on, and goes on to, since nothing is merged.
-        store
-            .Database()
-            .SetOptions([
-                new("level0_file_num_compaction_trigger", "1000"),
-                new("level0_slowdown_writes_trigger", "1"),
-                new("level0_stop_writes_trigger", "1000"),
-            ]);
+        store.Database().SetOption("level0_file_num_compaction_trigger", 1000);
+        store.Database().SetOption("level0_slowdown_writes_trigger", 1);
+        store.Database().SetOption("level0_stop_writes_trigger", 1000);
         for (var index = 1; index <= 20; index++)
         {
             var batch = new StateBatch(store, 1)
@@ -35,6 +31,6 @@ public sealed class StateStallTests : IDisposable
             await store.WriteAsync(batch).AsTask().WaitAsync(TimeSpan.FromSeconds(30));
         }
 
-        Assert.NotEqual("0", store.Database().GetProperty("rocksdb.actual-delayed-write-rate"));
+        Assert.NotEqual(0, store.Database().ReadNumber("rocksdb.actual-delayed-write-rate"));
     }
 }
