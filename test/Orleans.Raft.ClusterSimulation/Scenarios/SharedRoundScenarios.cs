@@ -64,6 +64,29 @@ internal static class SharedRoundScenarios
             silos.UntilAsync(LeadersAsync, leaders => leaders.Length == count && !leaders.Contains(null));
     }
 
+    // As when a burst of grain calls fills the connection between the last two silos.
+    [Scenario(Seeds = 1)]
+    public static async Task A_leader_that_has_lost_its_majority_serves_as_soon_as_a_channel_is_back(World world)
+    {
+        using var silos = await StartAsync(world, groups: 1, factor: 3, isBalanced: false);
+        await silos.Group(0, 0, Provider).TransferLeadershipAsync("s1", default);
+        var cuts = silos.Cluster.Network.Cuts;
+        cuts.Add(static (from, to) => from.Number == 3 || to.Number == 3);
+        for (var turn = 0; turn < 5; turn++)
+        {
+            await WriteAsync(silos, 1, turn);
+            cuts.Add(static (from, to) => from != to);
+            var read = silos.ReadAsync(1, turn);
+            await world.WaitAsync(Millis(2300 + (170 * turn)));
+            cuts.RemoveAt(1);
+            var healed = world.Now;
+            await read;
+
+            // A handshake that was lost just before is given up only after half an election timeout.
+            Assert.InRange(world.Now - healed, TimeSpan.Zero, Millis(700));
+        }
+    }
+
     private static async Task RunsAsync(World world, int factor)
     {
         using var silos = await StartAsync(world, groups: 1, factor, isBalanced: false);

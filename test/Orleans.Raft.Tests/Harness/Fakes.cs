@@ -128,6 +128,8 @@ internal sealed class ChannelRecorder : IChannelEvents, IChannelSink
 
     public List<DropReason> Refusals { get; } = [];
 
+    public int Sessions { get; private set; }
+
     public void PeerUnreachable(string peer) => Events.Add($"{peer} unreachable");
 
     public void PeerReached(string peer, StoreIdentity life) => Events.Add($"{peer} reached {life.OpenCounter}");
@@ -138,6 +140,8 @@ internal sealed class ChannelRecorder : IChannelEvents, IChannelSink
 
     public void ProcessChanged(string peer, PeerProcess source) =>
         Events.Add($"{peer} speaks {source.Process.ToString()[..8]}");
+
+    public void SessionBegun(string peer) => Sessions++;
 
     public void Refused(string peer, DropReason reason, string detail) => Refusals.Add(reason);
 }

@@ -100,6 +100,8 @@ internal sealed class SlowLink : IChannelTransport, IChannelSink
         // One process for ever.
     }
 
+    void IChannelSink.SessionBegun(string peer) => Recorder.SessionBegun(peer);
+
     void IChannelSink.Refused(string peer, DropReason reason, string detail) => Recorder.Refusals.Add(reason);
 
     private static ChannelSettings Default(StoreIdentity life, string name) =>

@@ -11,6 +11,9 @@ internal interface IChannelSink
     /// <summary>What is delivered from now on comes from this process of the peer.</summary>
     void ProcessChanged(string peer, PeerProcess source);
 
+    /// <summary>The peer has begun a new session, and has dropped what it had queued in the last one.</summary>
+    void SessionBegun(string peer);
+
     /// <summary>Something arrived that is not delivered; counted by reason.</summary>
     void Refused(string peer, DropReason reason, string detail);
 }
@@ -86,6 +89,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
                 );
             }
 
+            sink.SessionBegun(peer);
             _session = header.Session;
             _next = 1;
         }

@@ -410,5 +410,8 @@ internal sealed partial class GroupClient
         public TimeSpan SentAt { get; set; }
 
         public TimeSpan ResendAt { get; set; }
+
+        /// <summary>A channel has broken since it was sent, so it gets no <see cref="ResendGrace"/>.</summary>
+        public bool MayBeLost { get; set; }
     }
 }

@@ -20,6 +20,22 @@ internal sealed partial class GroupClient
 
     private TimeSpan AskAfter => _settings.ResendAfter / 2;
 
+    /// <summary>A channel to or from a replica's silo has broken, and has dropped the requests or answers in it.</summary>
+    public void OnChannelBroken(ReplicaId replica)
+    {
+        lock (_gate)
+        {
+            if (_tasks is null)
+            {
+                return;
+            }
+
+            // Reads are small, and are repeated at once. Commands may be what a slow link has failed to carry.
+            _tasks.Batches.ForEach(batch => batch.MayBeLost |= batch.To == replica);
+            RetryReads_Locked(replica);
+        }
+    }
+
     private TimeSpan ResendPauseOf(int bytes, int openAttempts) =>
         Backoff
             .Doubling(_settings.ResendAfter * Math.Min(1 + (bytes / BytesPerResendPause), 4), times: 4)
@@ -34,7 +50,7 @@ internal sealed partial class GroupClient
         for (var i = Tasks.Batches.Count - 1; i >= 0; i--)
         {
             var batch = Tasks.Batches[i];
-            if (now - ResendGrace >= batch.ResendAt)
+            if ((batch.MayBeLost ? now : now - ResendGrace) >= batch.ResendAt)
             {
                 Requeue_Locked(batch);
                 Pause_Locked(now);

@@ -97,6 +97,9 @@ internal sealed partial class ChannelRouter(
     }
 
     /// <inheritdoc/>
+    void IChannelSink.SessionBegun(string peer) => TellClients(peer);
+
+    /// <inheritdoc/>
     void IChannelSink.Deliver(string peer, in ChannelItem item)
     {
         var id = new RaftGroupId(item.GroupName, item.GroupIndex);
@@ -162,9 +165,21 @@ internal sealed partial class ChannelRouter(
 
         _reached[peer] = false;
         TicksNeeded?.Invoke();
+        TellClients(peer);
         foreach (var group in groups.All.Where(group => !group.Descriptor.ReplicaOn(peer).IsNone))
         {
             group.Replica?.Post(new ReplicaWork(ReplicaWorkKind.Unreachable, Silo: peer));
+        }
+    }
+
+    private void TellClients(string peer)
+    {
+        foreach (var group in groups.All.Where(static group => !group.Client.IsIdle))
+        {
+            if (group.Descriptor.ReplicaOn(peer) is { IsNone: false } replica)
+            {
+                group.Client.OnChannelBroken(replica);
+            }
         }
     }
 
@@ -205,7 +220,7 @@ internal sealed partial class ChannelRouter(
         {
             if (
                 group.Replica is { } replica
-                && (replica.IsAsleep || isLost)
+                && (replica.IsAsleep || isLost || replica.Leader.IsNone)
                 && !group.Descriptor.ReplicaOn(peer).IsNone
             )
             {

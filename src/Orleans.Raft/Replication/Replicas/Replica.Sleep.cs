@@ -196,5 +196,10 @@ internal sealed partial class Replica
             // the random part of the timeout.
             Node.Wake(isLeaderLost: true, _context.Now);
         }
+        else if (!isLost && Node.Leader.IsNone && _context.LedTerm == Node.Term)
+        {
+            // It has stepped down for want of a majority, which may be back (docs/safety/liveness.md#channels).
+            Node.Campaign(_context.Now);
+        }
     }
 }

@@ -94,6 +94,9 @@ internal sealed class ReplicaContext(
     /// <summary>The term of <see cref="Soft"/>.</summary>
     public long SoftTerm { get; set; }
 
+    /// <summary>The last term in which the replica has led; -1 if it has not since its start.</summary>
+    public long LedTerm { get; set; } = -1;
+
     /// <summary>The hold of a backup that this replica takes part in, and the term in which it led then.</summary>
     public PausedLeader? Held { get; set; }
 

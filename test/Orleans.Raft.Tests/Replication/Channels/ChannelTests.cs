@@ -272,6 +272,7 @@ public sealed class ChannelTests
         _there.Receive(old);
         Assert.Empty(_receiver.Delivered);
         Assert.Contains(DropReason.OldSession, _receiver.Refusals);
+        Assert.Equal(2, _receiver.Sessions);
     }
 
     [Fact]

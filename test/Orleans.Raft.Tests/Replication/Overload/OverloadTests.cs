@@ -308,6 +308,25 @@ public sealed class OverloadTests : IGroupRoutes
         Assert.InRange(_done, 0.95 * 5 * Capacity, 5 * Capacity);
     }
 
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public void A_crowded_silo_soon_repeats_only_what_a_broken_channel_may_have_dropped(bool reads, bool isBroken)
+    {
+        Run(seconds: 1, static () => 1);
+        var calls = Begin(5_000, reads);
+        _scheduler.Run();
+        _work.Clear();
+        _client.OnChannelBroken(Ids[isBroken ? 0 : 1]);
+
+        Run(seconds: 2, static () => 0);
+        Assert.Equal(isBroken, calls[0].IsCompleted);
+        Run(seconds: 5, static () => 0);
+        Assert.All(calls, static call => Assert.True(call.IsCompletedSuccessfully));
+    }
+
     [Fact]
     public void Commands_wait_for_an_election_also_in_a_crowded_silo()
     {
