@@ -50,7 +50,7 @@ internal class Platform
     /// <summary>Whether it has worked in the last moment, and has had a processor to spare.</summary>
     public virtual bool HasSpareProcessor => PauseMeter.HasSpareProcessor;
 
-    /// <summary>Whether the processors of the whole machine have had hardly any idle time in the last second.</summary>
+    /// <summary>Whether the cores that it may use have had hardly any idle time in the last second.</summary>
     public virtual bool IsMachineBusy => PauseMeter.IsMachineBusy;
 
     /// <summary>The processors that the process may use.</summary>

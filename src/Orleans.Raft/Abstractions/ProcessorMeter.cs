@@ -1,4 +1,7 @@
+using System.ComponentModel;
+using System.Diagnostics;
 using System.Globalization;
+using System.Runtime.Versioning;
 
 namespace Orleans.Raft;
 
@@ -18,7 +21,8 @@ internal sealed class ProcessorMeter
     private (long Idle, long All) _machine;
 
     /// <summary>
-    /// Whether the machine was idle for less than a fifth of the last second. False where that is not known.
+    /// Whether the cores that the process may use were idle for less than a fifth of the last second. False where that
+    /// is not known.
     /// </summary>
     public bool IsMachineBusy { get; private set; }
 
@@ -55,28 +59,41 @@ internal sealed class ProcessorMeter
         );
     }
 
-    // The first line has the times of all processors in hundredths of a second. The fourth and fifth are idle times.
+    // Each line "cpuN" has the times of one core in hundredths of a second. The fourth and fifth are idle times.
+    [SupportedOSPlatform("linux")]
     private bool MeasureMachine()
     {
         try
         {
-            var times = File.ReadLines("/proc/stat")
-                .First()
-                .Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..9]
-                .Select(static time => long.Parse(time, CultureInfo.InvariantCulture))
+            using var process = Process.GetCurrentProcess();
+            var allowed = (long)process.ProcessorAffinity;
+            var cores = File.ReadLines("/proc/stat")
+                .Skip(1)
+                .TakeWhile(static line => line.StartsWith("cpu", StringComparison.Ordinal))
+                .Select(static line =>
+                    line[3..]
+                        .Split(' ')[..9]
+                        .Select(static one => long.Parse(one, CultureInfo.InvariantCulture))
+                        .ToArray()
+                )
+                .Where(core => core[0] >= 64 || (allowed & (1L << (int)core[0])) != 0)
                 .ToArray();
-            var passed = times.Sum() - _machine.All;
+            var now = (
+                Idle: cores.Sum(static core => core[4] + core[5]),
+                All: cores.Sum(static core => core[1..].Sum())
+            );
+            var passed = now.All - _machine.All;
             if (passed < 100 * Environment.ProcessorCount)
             {
                 return IsMachineBusy;
             }
 
-            var idle = times[3] + times[4] - _machine.Idle;
-            _machine = (times[3] + times[4], times.Sum());
+            var idle = now.Idle - _machine.Idle;
+            _machine = now;
             return idle < passed / 5;
         }
         catch (Exception exception)
-            when (exception is IOException or UnauthorizedAccessException or OutOfMemoryException)
+            when (exception is IOException or UnauthorizedAccessException or OutOfMemoryException or Win32Exception)
         {
             // The process may not see the machine, or lacks descriptors or memory.
             return false;

@@ -88,7 +88,10 @@ internal sealed class SiloReporter(
             },
             MaxGroupBytes = placement.MaxGroupBytes,
             Processors = Platform.Current.Processors,
-            HasSpareProcessor = !Platform.Current.LacksProcessors,
+            // On a single core, threads wait for each other although the core is often idle.
+            HasSpareProcessor =
+                !Platform.Current.LacksProcessors
+                || (OperatingSystem.IsLinux() && Platform.Current is { Processors: 1, IsMachineBusy: false }),
             IsInService = IsInService,
             SteadyTicks = steadyFor.Ticks,
             Failure = failure,
