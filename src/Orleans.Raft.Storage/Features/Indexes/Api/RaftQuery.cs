@@ -105,10 +105,16 @@ public sealed class RaftQuery<TState>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftIndexNotReadyException">The index is incomplete.</exception>
     /// <exception cref="RaftException">A group could not answer, or the state cannot be deserialized.</exception>
-    public async Task<RaftQueryResult<TState>?> FirstOrDefaultAsync(CancellationToken cancellationToken = default) =>
-        await StreamAsync(IndexResult.State, size: 1, cancellationToken)
-            .Select(ResultOf)
-            .FirstOrDefaultAsync(cancellationToken);
+    public async Task<RaftQueryResult<TState>?> FirstOrDefaultAsync(CancellationToken cancellationToken = default)
+    {
+        var page = await ReadAsync(IndexResult.State, size: 1, token: null, cancellationToken);
+        while (page is { Hits: [], NextToken: { } token })
+        {
+            page = await ReadAsync(IndexResult.State, size: 1, token, cancellationToken);
+        }
+
+        return page.Hits is [var first, ..] ? ResultOf(first) : null;
+    }
 
     /// <summary>Reads one page. Only a null <see cref="RaftQueryPage{TState}.NextToken"/> marks the end.</summary>
     /// <param name="size">The largest number of results, 1 to 1,000.</param>
