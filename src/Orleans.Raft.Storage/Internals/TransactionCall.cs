@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 
 namespace Orleans.Raft;
 
@@ -17,11 +18,17 @@ internal sealed class TransactionCall<TExtension>(string name)
 
     private bool? _takesToken;
 
+    // A cast would look for the interface's attributes in each call.
+    private StrongBox<GrainInterfaceType>? _type;
+
     /// <summary>Makes the call. The arguments are those without the token.</summary>
-    public Task SendAsync(IAddressable grain, object?[] arguments) =>
+    public Task SendAsync(IGrainFactory grains, GrainReference grain, object?[] arguments) =>
         (Task)
             _method.Invoke(
-                grain.AsReference<TExtension>(),
+                grains.GetGrain(
+                    grain.GrainId,
+                    (_type ??= new(((GrainReference)(object)grain.AsReference<TExtension>()).InterfaceType)).Value
+                ),
                 BindingFlags.DoNotWrapExceptions,
                 binder: null,
                 (_takesToken ??= _method.GetParameters().Length > arguments.Length)

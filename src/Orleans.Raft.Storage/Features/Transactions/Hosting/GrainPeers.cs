@@ -6,7 +6,7 @@ using Orleans.Transactions.Abstractions;
 namespace Orleans.Raft.Storage.Transactions;
 
 /// <summary>Sends a participant's messages as the grain calls that Orleans' own participants make.</summary>
-internal sealed partial class GrainPeers(ParticipantId self, ILogger logger) : ITransactionPeers
+internal sealed partial class GrainPeers(ParticipantId self, IGrainFactory grains, ILogger logger) : ITransactionPeers
 {
     // Orleans' message for a vote has no place for its cause.
     private const string CauseKey = "orleans-raft-refusal";
@@ -65,7 +65,7 @@ internal sealed partial class GrainPeers(ParticipantId self, ILogger logger) : I
                 );
             }
 
-            await call.SendAsync(target.Reference, [target.Name, .. arguments]);
+            await call.SendAsync(grains, target.Reference, [target.Name, .. arguments]);
             return true;
         }
         catch (Exception exception)

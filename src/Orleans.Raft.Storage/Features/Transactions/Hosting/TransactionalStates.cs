@@ -82,7 +82,11 @@ internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITra
             var participant = new Participant<TState>(
                 self,
                 record,
-                new GrainPeers(self, services.GetSummarizedLog<GrainPeers>()),
+                new GrainPeers(
+                    self,
+                    services.GetRequiredService<IGrainFactory>(),
+                    services.GetSummarizedLog<GrainPeers>()
+                ),
                 services.GetRequiredService<IOptions<TransactionalStateOptions>>().Value,
                 SiloTime.Of(services),
                 new(services.GetRequiredService<IClock>()),
