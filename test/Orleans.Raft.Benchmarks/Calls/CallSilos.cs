@@ -61,7 +61,7 @@ internal static class CallSilos
             .For<Invoice>(GrainType.Create(InvoiceGrain.Type), InvoiceGrain.Type)
             .On("number", static one => one.Number)
             .Unique();
-        silo.UseRaftReminderService().AddRaftGrainStorage("plain");
+        silo.AddRaftAdmin().UseRaftReminderService().AddRaftGrainStorage("plain");
         Add("indexed", InvoiceGrain.ByNumber);
         Add("unique", unique);
 

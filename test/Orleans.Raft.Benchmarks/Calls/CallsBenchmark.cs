@@ -16,13 +16,14 @@ internal sealed class CallsBenchmark : IBenchmark
     private const string Redis = "Redis";
     private const string PostgreSql = "PostgreSQL";
     private const string DefaultCalls =
-        "write,write:256,write:1,clear,remind,forget,cold,new,transfer,hot,indexed,unique,point,point:1,page";
+        "write,write:256,write:1,clear,remind,forget,cold,new,transfer,hot,indexed,unique,point,point:1,page,api:1,tool:1";
 
     // The grains that are written again and again; and those that one round may use up.
     private const int Active = 1024;
     private const int Prepared = 8192;
 
     private int _states;
+    private Exports? _exports;
     private long _unused = 1L << 32;
 
     public string Name => "calls";
@@ -54,6 +55,7 @@ internal sealed class CallsBenchmark : IBenchmark
         await database.CreateCommand(InvoiceTable.Definition).ExecuteNonQueryAsync();
         await using var raft = await CallSilos.StartAsync(arguments, servers: null);
         await using var peer = await CallSilos.StartAsync(arguments, servers);
+        _exports = new(raft, servers.Storages[^1].Setting);
         await FillAsync(raft.Client);
         await FillAsync(peer.Client);
         await database.CreateCommand("ANALYZE").ExecuteNonQueryAsync();
@@ -62,7 +64,7 @@ internal sealed class CallsBenchmark : IBenchmark
             Console.Error.WriteLine($"Warming up: {clock.Elapsed.TotalSeconds:N0} s");
             foreach (var (call, _) in rows.DistinctBy(static row => row.Call.Title))
             {
-                await CompareAsync(call, callers: 32, seconds: 1);
+                await CompareAsync(call, callers: call.Export is null ? 32 : 1, seconds: 1);
             }
         }
 
@@ -99,6 +101,12 @@ internal sealed class CallsBenchmark : IBenchmark
 
     private static async Task<double> MeasureAsync(Call call, IGrainFactory grains, int callers, double seconds)
     {
+        if (call.Export is { } export)
+        {
+            var began = Stopwatch.GetTimestamp();
+            return await export() / Stopwatch.GetElapsedTime(began).TotalSeconds;
+        }
+
         await EachAsync(call.Before is null ? 0 : Prepared, number => call.Before!(grains, number));
         var most = call.Before is null ? int.MaxValue : Prepared;
         var count = 0;
@@ -135,6 +143,12 @@ internal sealed class CallsBenchmark : IBenchmark
     {
         await grain.WriteAsync(number);
         await grain.LeaveAsync();
+    }
+
+    private static Call Exporting(string title, Func<Task<int>> own, Func<Task<int>> other)
+    {
+        var call = new Call(title, PostgreSql, static (_, _, _) => Task.CompletedTask) { Export = other };
+        return call with { Export = own, Instead = call };
     }
 
     private Task FillAsync(IGrainFactory grains) =>
@@ -199,6 +213,16 @@ internal sealed class CallsBenchmark : IBenchmark
                     grains.GetGrain<IInvoiceSearchGrain>(caller).ListAsync(Random.Shared.Next(5_000_000), 50)
                 )
             ),
+            "api" => Exporting(
+                "State exported by the HTTP API",
+                () => _exports!.FromApiAsync(),
+                () => _exports!.FromNpgsqlAsync()
+            ),
+            "tool" => Exporting(
+                "State exported by the tool",
+                () => _exports!.FromToolAsync(),
+                () => _exports!.FromPsqlAsync()
+            ),
             _ => throw new ArgumentException($"'{name}' is no call. These are: {DefaultCalls}."),
         };
 
@@ -214,7 +238,10 @@ internal sealed class CallsBenchmark : IBenchmark
         /// <summary>Prepares each call of a round, before the round is timed.</summary>
         public Func<IGrainFactory, int, Task>? Before { get; init; }
 
-        /// <summary>The call on Raft that it is compared with, in place of the other cluster.</summary>
+        /// <summary>Is run once in place of the calls, and returns how many states it has read.</summary>
+        public Func<Task<int>>? Export { get; init; }
+
+        /// <summary>The call that it is compared with, in place of the other cluster.</summary>
         public Call? Instead { get; init; }
     }
 }
