@@ -51,7 +51,7 @@ public sealed class IncrementScheduleTests
                         .Range(0, 1000)
                         .First(seconds =>
                             IncrementSchedule.NeedsBase(
-                                new(Lease: new(Start, "s1", default, Start, null) { Extras = extras }),
+                                new() { Lease = new(Start, "s1", default, Start, null) { Extras = extras } },
                                 "s1",
                                 Start.AddSeconds(seconds),
                                 Minute
