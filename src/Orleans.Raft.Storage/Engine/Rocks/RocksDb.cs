@@ -80,15 +80,18 @@ internal sealed unsafe class RocksDb : IDisposable
     /// <summary>Changes an option of the column family.</summary>
     public void SetOption(string name, long value)
     {
-        rocksdb_set_options(Handle, 1, [name], [value.ToString(CultureInfo.InvariantCulture)], out var error);
+        using var names = new NativeTexts(name);
+        using var values = new NativeTexts(value.ToString(CultureInfo.InvariantCulture));
+        rocksdb_set_options(Handle, 1, names.Pointers, values.Pointers, out var error);
         Check(error);
     }
 
     /// <summary>Changes options of the whole database.</summary>
     public void SetDatabaseOptions(string[] names, long[] values)
     {
-        var texts = Array.ConvertAll(values, static value => value.ToString(CultureInfo.InvariantCulture));
-        rocksdb_set_db_options(Handle, names.Length, names, texts, out var error);
+        using var keys = new NativeTexts(names);
+        using var texts = new NativeTexts(values.Select(static value => value.ToString(CultureInfo.InvariantCulture)));
+        rocksdb_set_db_options(Handle, names.Length, keys.Pointers, texts.Pointers, out var error);
         Check(error);
     }
 

@@ -80,15 +80,21 @@ internal static unsafe partial class RocksLibrary
     [LibraryImport(Name, StringMarshalling = StringMarshalling.Utf8)]
     public static partial nint rocksdb_property_value(nint db, string name);
 
-    [LibraryImport(Name, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial void rocksdb_set_options(nint db, int count, string[] names, string[] values, out nint error);
+    [LibraryImport(Name)]
+    public static partial void rocksdb_set_options(
+        nint db,
+        int count,
+        ReadOnlySpan<nint> names,
+        ReadOnlySpan<nint> values,
+        out nint error
+    );
 
-    [LibraryImport(Name, StringMarshalling = StringMarshalling.Utf8)]
+    [LibraryImport(Name)]
     public static partial void rocksdb_set_db_options(
         nint db,
         int count,
-        string[] names,
-        string[] values,
+        ReadOnlySpan<nint> names,
+        ReadOnlySpan<nint> values,
         out nint error
     );
 
@@ -126,10 +132,10 @@ internal static unsafe partial class RocksLibrary
     [LibraryImport(Name)]
     public static partial void rocksdb_disable_manual_compaction(nint db);
 
-    [LibraryImport(Name, StringMarshalling = StringMarshalling.Utf8)]
+    [LibraryImport(Name)]
     public static partial void rocksdb_ingest_external_file(
         nint db,
-        string[] paths,
+        ReadOnlySpan<nint> paths,
         nint count,
         nint options,
         out nint error
@@ -446,11 +452,14 @@ internal static unsafe partial class RocksLibrary
     {
         try
         {
-            return NativeLibrary.Load(
-                RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal) ? $"{Name}-musl" : Name,
-                typeof(RocksLibrary).Assembly,
-                DllImportSearchPath.AssemblyDirectory
-            );
+            // The runtime's identifier need not say "musl", as in Alpine's own packages.
+            var assembly = typeof(RocksLibrary).Assembly;
+            var path = DllImportSearchPath.AssemblyDirectory;
+            return
+                NativeLibrary.TryLoad(Name, assembly, path, out var library)
+                || NativeLibrary.TryLoad($"{Name}-musl", assembly, path, out library)
+                ? library
+                : NativeLibrary.Load(Name, assembly, path);
         }
         catch (Exception cause) when (cause is DllNotFoundException or BadImageFormatException)
         {

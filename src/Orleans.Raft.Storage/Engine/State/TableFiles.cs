@@ -108,9 +108,10 @@ internal sealed class TableFiles(RocksDb database, RocksOptions options, Func<st
 
     private void Ingest(bool byLink)
     {
+        using var paths = new NativeTexts(_files);
         var settings = rocksdb_ingestexternalfileoptions_create();
         rocksdb_ingestexternalfileoptions_set_move_files(settings, Convert.ToByte(byLink));
-        rocksdb_ingest_external_file(database.Handle, [.. _files], _files.Count, settings, out var error);
+        rocksdb_ingest_external_file(database.Handle, paths.Pointers, _files.Count, settings, out var error);
         rocksdb_ingestexternalfileoptions_destroy(settings);
         Check(error);
     }
