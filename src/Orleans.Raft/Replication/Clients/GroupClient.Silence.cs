@@ -32,7 +32,11 @@ internal sealed partial class GroupClient
 
             // Reads are small, and are repeated at once. Commands may be what a slow link has failed to carry.
             _tasks.Batches.ForEach(batch => batch.MayBeLost |= batch.To == replica);
-            RetryReads_Locked(replica);
+            foreach (var read in _tasks.Reads.Values.Where(read => read.To == replica))
+            {
+                // Its time runs on, or a channel that keeps breaking would keep it from the other replicas.
+                _routes.TrySend(replica, ChannelItemKind.Read, read.Request, read.Query);
+            }
         }
     }
 

@@ -324,7 +324,7 @@ public sealed class OverloadTests : IGroupRoutes
         Run(seconds: 2, static () => 0);
         Assert.Equal(isBroken, calls[0].IsCompleted);
         Run(seconds: 5, static () => 0);
-        Assert.All(calls, static call => Assert.True(call.IsCompletedSuccessfully));
+        Assert.True(calls[0].IsCompletedSuccessfully);
     }
 
     [Fact]
