@@ -53,6 +53,11 @@ internal class Platform
     /// <summary>Whether the cores that it may use have had hardly any idle time in the last second.</summary>
     public virtual bool IsMachineBusy => PauseMeter.IsMachineBusy;
 
+    /// <summary>
+    /// Whether the process is bound to one core that is often idle. Its threads may still wait for each other there.
+    /// </summary>
+    public virtual bool HasIdleCore => PauseMeter.HasIdleCore;
+
     /// <summary>The processors that the process may use.</summary>
     public virtual int Processors => Environment.ProcessorCount;
 
@@ -107,6 +112,7 @@ internal class Platform
         private static volatile bool _lacksProcessors;
         private static volatile bool _hasSpareProcessor;
         private static volatile bool _isMachineBusy;
+        private static volatile bool _hasIdleCore;
         private static (long At, TimeSpan Collecting) _woke = (Stopwatch.GetTimestamp(), GC.GetTotalPauseDuration());
         private static (long End, TimeSpan Length, bool IsCollection) _last;
 
@@ -117,6 +123,8 @@ internal class Platform
         public static bool HasSpareProcessor => _hasSpareProcessor;
 
         public static bool IsMachineBusy => _isMachineBusy;
+
+        public static bool HasIdleCore => _hasIdleCore;
 
         // After a pause, the reader may run before that thread.
         public static ProcessPause Last
@@ -153,6 +161,7 @@ internal class Platform
 
                 (var isShort, _hasSpareProcessor) = processors.Measure(elapsed);
                 _isMachineBusy = processors.IsMachineBusy;
+                _hasIdleCore = processors is { HasOneCore: true, IsMachineBusy: false };
                 sinceShort = isShort ? TimeSpan.Zero : sinceShort + Sleep;
                 _lacksProcessors = sinceShort < ShortageMemory;
             }

@@ -26,6 +26,9 @@ internal sealed class ProcessorMeter
     /// </summary>
     public bool IsMachineBusy { get; private set; }
 
+    /// <summary>Whether the process is known to be bound to a single core, and not only by a quota.</summary>
+    public bool HasOneCore { get; private set; }
+
     /// <summary>The decision. Each figure is a multiple of the time that has passed.</summary>
     public static bool IsShort(double used, double collecting, double? ready, int processors) =>
         used >= 0.8 * processors || collecting >= 0.25 || ready >= Math.Max(1, used);
@@ -83,6 +86,10 @@ internal sealed class ProcessorMeter
                 All: cores.Sum(static core => core[1..].Sum())
             );
             var passed = now.All - _machine.All;
+
+            // The sums fall if the process has lost cores.
+            _machine = passed < 0 ? now : _machine;
+            HasOneCore = cores.Length == 1;
             if (passed < 100 * Environment.ProcessorCount)
             {
                 return IsMachineBusy;

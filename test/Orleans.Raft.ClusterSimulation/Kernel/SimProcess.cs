@@ -44,6 +44,8 @@ internal sealed class SimProcess : Platform
 
     public override bool IsMachineBusy => HasBusyProcessors;
 
+    public override bool HasIdleCore => false;
+
     public override bool HasSpareProcessor =>
         !HasBusyProcessors && ProcessorMeter.HasSpare(Cores.Used, collecting: 0, ready: null, Cores.Count);
 

@@ -88,10 +88,7 @@ internal sealed class SiloReporter(
             },
             MaxGroupBytes = placement.MaxGroupBytes,
             Processors = Platform.Current.Processors,
-            // On a single core, threads wait for each other although the core is often idle.
-            HasSpareProcessor =
-                !Platform.Current.LacksProcessors
-                || (OperatingSystem.IsLinux() && Platform.Current is { Processors: 1, IsMachineBusy: false }),
+            HasSpareProcessor = !Platform.Current.LacksProcessors || Platform.Current.HasIdleCore,
             IsInService = IsInService,
             SteadyTicks = steadyFor.Ticks,
             Failure = failure,
