@@ -5,7 +5,7 @@
 #
 # "CHANGE" marks what to adapt for your own application.
 
-FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
+FROM mcr.microsoft.com/dotnet/sdk:11.0 AS build
 WORKDIR /source
 COPY . .
 # CHANGE: your silo's project. With --use-current-runtime, only this platform's RocksDB is included.
@@ -16,7 +16,7 @@ RUN dotnet publish src/Orleans.Raft.Tool --use-current-runtime --no-self-contain
     && ln -s Orleans.Raft.Tool /out/tool/orleans-raft
 
 # The console needs the image aspnet, and RocksDB needs glibc.
-FROM mcr.microsoft.com/dotnet/aspnet:10.0
+FROM mcr.microsoft.com/dotnet/aspnet:11.0
 COPY --from=build /out/app /app
 COPY --from=build /out/tool /opt/orleans-raft
 # A new named volume takes the owner of these directories. The image names no data directory, so that a container that

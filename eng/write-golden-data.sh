@@ -12,6 +12,7 @@ trap 'rm -rf "$work"' EXIT
 
 mkdir "$work/source"
 git archive "$commit" | tar -x -C "$work/source"
+cp global.json "$work/source"
 mkdir -p "$work/source/test/ReleaseSilo"
 cp test/ReleaseSilo/*.cs* "$work/source/test/ReleaseSilo"
 cp test/ClusteringSilo/Golden*.cs "$work/source/test/ClusteringSilo"
@@ -21,8 +22,9 @@ for kind in "${@:-cluster}"; do
   archive=$PWD/test/Orleans.Raft.Cluster.Tests/Provider/Golden/$kind-$version.zip
   [ ! -e "$archive" ] || { echo "$archive exists, and golden data is never written again" >&2; exit 1; }
   [ "$kind" = cluster ] && program=ClusteringSilo || program=ReleaseSilo
-  silo=$work/source/test/$program/bin/Release/net10.0/$program.dll
-  [ -e "$silo" ] || dotnet build "$work/source/test/$program" -c Release --nologo -v q -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false
+  silo=$work/source/test/$program/bin/Release/net11.0/$program.dll
+  [ -e "$silo" ] || dotnet build "$work/source/test/$program" -c Release --nologo -v q -p:TargetFramework=net11.0 \
+    -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false -p:TreatWarningsAsErrors=false
 
   # The program ends by SIGKILL, after it has written the list of what the data holds.
   mkdir "$work/$kind"

@@ -9,7 +9,7 @@ public sealed class ClientPackageTests
     private const string Settings = """
         <Project>
           <PropertyGroup>
-            <TargetFramework>net10.0</TargetFramework>
+            <TargetFramework>net11.0</TargetFramework>
             <ImplicitUsings>enable</ImplicitUsings>
             <Nullable>enable</Nullable>
             <RestoreAdditionalProjectSources>$(MSBuildThisFileDirectory)made</RestoreAdditionalProjectSources>

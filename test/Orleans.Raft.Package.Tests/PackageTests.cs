@@ -44,10 +44,10 @@ public sealed partial class PackageTests
         var (client, clientNeeds) = Read(workshop, "Orleans.Raft.Client.0.7.0.nupkg");
         var (storage, storageNeeds) = Read(workshop, "Orleans.Raft.Storage.0.7.0.nupkg");
         string[] papers = ["LICENSE", "README.md", "THIRD-PARTY-NOTICES.txt"];
-        Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.xml").ToHashSet(), raft);
-        Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Client.xml").ToHashSet(), client);
+        Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.xml").ToHashSet(), raft);
+        Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.Client.xml").ToHashSet(), client);
         Assert.Contains("ConfigurationSchema.json", client);
-        Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
+        Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
         Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.7.0.snupkg")));
         Assert.Equal("[10.3.1, 11.0.0)", raftNeeds["Microsoft.Orleans.Server"]);
         Assert.EndsWith(")", storageNeeds["RocksDB"], StringComparison.Ordinal);
@@ -71,7 +71,7 @@ public sealed partial class PackageTests
             storageNeeds.Keys
         );
         var (admin, adminNeeds) = Read(workshop, "Orleans.Raft.Admin.0.7.0.nupkg");
-        Assert.Superset(papers.Append("lib/net10.0/Orleans.Raft.Admin.xml").ToHashSet(), admin);
+        Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.Admin.xml").ToHashSet(), admin);
         Assert.Equal(["Orleans.Raft.Storage"], adminNeeds.Keys);
         string[] ours =
         [
@@ -96,7 +96,7 @@ public sealed partial class PackageTests
         var name = $"Orleans.Raft.Backup.{store}";
         await workshop.RunAsync(BuiltAlready + $"dotnet pack src/{name} -o ~/made", Workshop.Repository);
         var (files, needs) = Read(workshop, $"{name}.0.7.0.nupkg");
-        Assert.Superset(new HashSet<string> { "LICENSE", "README.md", $"lib/net10.0/{name}.xml" }, files);
+        Assert.Superset(new HashSet<string> { "LICENSE", "README.md", $"lib/net11.0/{name}.xml" }, files);
         Assert.Equal([.. sdk.Split(' '), "Orleans.Raft.Storage"], needs.Keys);
         Assert.Equal("[0.7.0]", needs["Orleans.Raft.Storage"]);
     }

@@ -48,7 +48,11 @@ internal static class Revision
 
         TakeOver(root, folder, more);
         var project = Path.Combine(folder, Benchmarks);
-        await RunAsync(project, "dotnet", "build", "-c", "Release", "-v", "quiet", "-nologo");
+
+        // Both revisions run on the same version of .NET.
+        File.Copy(Path.Combine(root, "global.json"), Path.Combine(folder, "global.json"), overwrite: true);
+        const string Framework = "-p:TargetFramework=net11.0;TreatWarningsAsErrors=false";
+        await RunAsync(project, "dotnet", "build", "-c", "Release", "-v", "quiet", "-nologo", Framework);
         return Directory
             .GetFiles(Path.Combine(project, "bin"), "Orleans.Raft.Benchmarks.dll", SearchOption.AllDirectories)
             .MaxBy(File.GetLastWriteTimeUtc)!;

@@ -58,7 +58,9 @@ internal sealed record Release(string Commit, int FeatureLevel)
             );
             Assert.True(code == 0, output);
             await TarFile.ExtractToDirectoryAsync(archive, building, overwriteFiles: false);
-            foreach (var file in sources)
+
+            // A release names the SDK of its time.
+            foreach (var file in sources.Append(Path.Combine(Programs.Repository, "global.json")))
             {
                 var copy = Path.Combine(building, Path.GetRelativePath(Programs.Repository, file));
                 Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
