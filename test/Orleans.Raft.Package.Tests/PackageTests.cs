@@ -66,7 +66,6 @@ public sealed partial class PackageTests
                 "Orleans.Raft.Client",
                 "RocksDB",
                 "System.IO.Hashing",
-                "ZstdSharp.Port",
             ],
             storageNeeds.Keys
         );

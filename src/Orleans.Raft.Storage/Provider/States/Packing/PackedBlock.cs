@@ -1,6 +1,5 @@
 using System.Buffers;
-using System.Collections.Concurrent;
-using ZstdSharp;
+using System.IO.Compression;
 
 namespace Orleans.Raft.Storage.States;
 
@@ -15,12 +14,7 @@ internal static class PackedBlock
 
     private const int HeaderSize = 2 * sizeof(int);
     private const int Level = 1;
-
-    // A context has less than 1 MiB of native memory at this level, whatever the size of its input.
-    private const int KeptContexts = 8;
-
-    private static readonly ConcurrentQueue<Compressor> Compressors = new();
-    private static readonly ConcurrentQueue<Decompressor> Decompressors = new();
+    private const int WindowLog2 = 19;
 
     /// <summary>Keeps at most 8 MiB. The shared pool would keep a large array for each thread.</summary>
     public static ArrayPool<byte> Buffers { get; } = ArrayPool<byte>.Create(1 << 20, 4);
@@ -31,13 +25,11 @@ internal static class PackedBlock
     /// <summary>The compressed block of some bytes; null if that saves too little.</summary>
     public static byte[]? TryCompress(ReadOnlySpan<byte> plain)
     {
-        var compressor = Compressors.TryDequeue(out var kept) ? kept : new Compressor(Level);
         var most = plain.Length / 5 * 4;
         var buffer = Buffers.Rent(most + 1);
-        var fits = compressor.TryWrap(plain, buffer.AsSpan(0, most), out var written);
+        var fits = ZstandardEncoder.TryCompress(plain, buffer.AsSpan(0, most), out var written, Level, WindowLog2);
         var block = fits ? Encode(plain.Length, buffer.AsSpan(0, written)) : null;
         Buffers.Return(buffer);
-        Keep(Compressors, compressor);
         return block;
     }
 
@@ -60,26 +52,13 @@ internal static class PackedBlock
 
     private static byte[]? TryDecompress(ReadOnlySpan<byte> frame, int length)
     {
-        var decompressor = Decompressors.TryDequeue(out var kept) ? kept : new Decompressor();
-        try
+        if (!ZstandardDecoder.TryGetMaxDecompressedLength(frame, out var stated) || stated != length)
         {
-            if (Decompressor.GetDecompressedSize(frame) != (ulong)length)
-            {
-                return null;
-            }
-
-            var plain = GC.AllocateUninitializedArray<byte>(length);
-            return decompressor.Unwrap(frame, plain.AsSpan()) == length ? plain : null;
-        }
-        catch (ZstdException)
-        {
-            // The caller reports the damage, and names the state.
             return null;
         }
-        finally
-        {
-            Keep(Decompressors, decompressor);
-        }
+
+        var plain = GC.AllocateUninitializedArray<byte>(length);
+        return ZstandardDecoder.TryDecompress(frame, plain, out var written) && written == length ? plain : null;
     }
 
     private static byte[] Encode(int length, ReadOnlySpan<byte> content)
@@ -89,18 +68,5 @@ internal static class PackedBlock
         writer.Int32(length);
         writer.Bytes(content);
         return block;
-    }
-
-    private static void Keep<T>(ConcurrentQueue<T> kept, T context)
-        where T : IDisposable
-    {
-        if (kept.Count < KeptContexts)
-        {
-            kept.Enqueue(context);
-        }
-        else
-        {
-            context.Dispose();
-        }
     }
 }
