@@ -14,6 +14,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     // and the client moves on from a busy voter to the next.
     private const int StrictAttempts = 8;
     private static readonly TimeSpan TryTime = TimeSpan.FromSeconds(2.5);
+    private static readonly string Silence = $"no answer within {TryTime.TotalSeconds} s";
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(250), 1.5);
 
     // Voters whose last request got no answer, and when. A machine without power keeps its connections for seconds.
@@ -23,7 +24,10 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     private Guid _group;
     private volatile string _preferred = "";
 
-    /// <summary>Why the last attempt failed.</summary>
+    // The last failure since a success that was more than silence, such as a refused secret.
+    private string _cause = "";
+
+    /// <summary>Why the last attempt failed and, if it got no answer, why an earlier one did.</summary>
     public string Failure { get; private set; } = "";
 
     /// <summary>Reads the table.</summary>
@@ -115,6 +119,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             {
                 case AnswerStatus.Ok:
                     _preferred = redirected.Length > 0 ? _preferred : server!.Name;
+                    _cause = "";
                     return answer with { IsRepeated = isRepeated };
                 case AnswerStatus.Refused:
                     throw new TableUnavailableException($"Voter {server!.Name} refuses {kind}: {answer.Text}");
@@ -128,7 +133,10 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
 
             // A voter is busy for a moment during an election, and for good while it is cut off from the others.
             _preferred = answer.Status is AnswerStatus.Busy && attempt <= StrictAttempts ? _preferred : "";
-            Failure = $"{server?.Name}: {answer}";
+            var failure = $"{server?.Name}: {answer}";
+            var isSilence = answer.Text == Silence;
+            _cause = isSilence ? _cause : failure;
+            Failure = isSilence && _cause.Length > 0 ? $"{failure}; before that, {_cause}" : failure;
             await (onRetry?.Invoke(answer) ?? Task.CompletedTask).ConfigureAwait(false);
             await Task.Delay(Pauses.After(pauses++), time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -170,9 +178,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             // The next operation may have less time than one attempt takes, and must not spend it on this server.
             _silent[server.Name] = time.GetTimestamp();
             _preferred = _preferred == server.Name ? "" : _preferred;
-            return cancellationToken.IsCancellationRequested
-                ? throw Late(kind)
-                : Lost($"no answer within {TryTime.TotalSeconds} s");
+            return cancellationToken.IsCancellationRequested ? throw Late(kind) : Lost(Silence);
         }
         catch (Exception failure) when (failure is TransportException or WireFormatException)
         {

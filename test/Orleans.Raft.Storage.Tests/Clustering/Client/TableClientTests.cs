@@ -19,6 +19,22 @@ public sealed class TableClientTests
     }
 
     [Fact]
+    public async Task An_attempt_without_an_answer_does_not_hide_why_the_one_before_has_failed()
+    {
+        var refusing = new Server("s1") { Answers = static _ => Answer.NotReady("the secret differs") };
+        var client = new TableClient(() => [refusing, new Server("s2") { IsSilent = true }], TimeProvider.System);
+        using var limit = new CancellationTokenSource();
+
+        var failure = await Assert.ThrowsAsync<TableUnavailableException>(() =>
+            client.AskAsync(FrameKind.Read, default, limit.Token, answer =>
+                answer.IsRepeated ? limit.CancelAsync() : Task.CompletedTask
+            )
+        );
+
+        Assert.Matches("s2: .*no answer within.*s1: .*the secret differs", failure.Message);
+    }
+
+    [Fact]
     public async Task Who_led_and_now_knows_no_leader_is_not_the_only_one_asked()
     {
         var (cutOff, other) = (new Server("s1"), new Server("s2"));
