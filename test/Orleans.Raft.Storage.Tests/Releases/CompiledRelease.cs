@@ -201,10 +201,18 @@ internal sealed class Deployments(int number, char serializer)
         var bytes = TypedSerializer.For(kind.Stored, writer).Write(state);
         var values = _values[release] = _values.GetValueOrDefault(release)
             ?? new(release.ContractOf(writer), release.Shapes, []);
-        var lost = typeof(ValueCheck)
-            .GetMethod(nameof(ValueCheck.FindLost))!
-            .MakeGenericMethod(kind.Stored)
-            .Invoke(values, [state, writer, new BinaryData(bytes)]);
+        var find = typeof(ValueCheck).GetMethod(nameof(ValueCheck.FindLost))!.MakeGenericMethod(kind.Stored);
+        object? lost;
+        try
+        {
+            lost = find.Invoke(values, [state, writer, new BinaryData(bytes)]);
+        }
+        catch (TargetInvocationException failure) when (failure.InnerException is System.Text.Json.JsonException)
+        {
+            // The payload can't be read, which fails a write too.
+            return false;
+        }
+
         Stored.AddRange(
             lost is null ? [new(writer.SerializerId, release.LayoutOf(kind, writer.SerializerId)!.Tag, bytes)] : []
         );

@@ -41,6 +41,11 @@ public sealed class LayoutTests
     private const string CamelCase =
         "s.PropertyNamingPolicy = System.Text.Json.JsonNamingPolicy.CamelCase; "
         + "n.ContractResolver = new Nj.Serialization.CamelCasePropertyNamesContractResolver()";
+    private const string Pet = "[G] class S { [0] U V {;} } [G] record Cat(string Name); [G] record Dog(int Age); ";
+    private const string CatOrNumber = Pet + "public union U(Cat, int);";
+    private const string Classified =
+        Pet + "[Sj.JsonUnion(TypeClassifier = typeof(Sj.JsonUnionTypeStructuralClassifier))] public union U(Cat, Dog);";
+    private const string Tom = """new() { V = new Cat("Tom") }""";
     private const string Standing = """
         public class X { public int A {;} } [G] struct D { [0] int A; }
         [RegisterConverter] public sealed class Ds : IConverter<X, D> {
@@ -908,6 +913,18 @@ public sealed class LayoutTests
             Holding("X") + Standing,
             Holding("X") + "[G] class X { [0] int A {;} }"
         ),
+        new("union, case added", "..+", Tom, CatOrNumber, CatOrNumber.Replace("int);", "int, bool);")),
+        new("union, ambiguous case added", "..-", Tom, CatOrNumber, CatOrNumber.Replace("int);", "int, Dog);")),
+        new("union, case removed", "..-", Tom, CatOrNumber, CatOrNumber.Replace("U(Cat,", "U(bool,")),
+        new("union, unused case removed", "..+", Tom, CatOrNumber, CatOrNumber.Replace("int);", "bool);")),
+        new("union, case renamed", "..+", Tom, CatOrNumber, CatOrNumber.Replace("Cat", "Feline")),
+        new("union, member added", "..+", Tom, CatOrNumber, CatOrNumber.Replace("Name", "Name, int Lives")),
+        new("union, member renamed", "..-", Tom, CatOrNumber, CatOrNumber.Replace("Name", "Title")),
+        new("union, member of another case renamed", "..+", Tom, Classified, Classified.Replace("Age", "Years")),
+        new("union, classifier removed", "..-", Tom, Classified, Pet + "public union U(Cat, Dog);"),
+        new("union for its case", "..+", Tom, Pet.Replace("U V", "Cat V"), CatOrNumber),
+        new("union, ambiguous", "..w", Tom, Pet + "public union U(Cat, Dog);"),
+        new("union, value without a sign of its case", "..w", "new() { V = new Cat(null) }", Classified + Before(Tom)),
     ];
 
     private static readonly Lazy<CompiledRelease[]> Releases = new(static () =>
@@ -970,6 +987,17 @@ public sealed class LayoutTests
                 Assert.True(refusal is null, $"{serializer} is not rolled back: {refusal}");
             }
         }
+    }
+
+    // Orleans' generator does not compile a union for the binary serializer.
+    [Fact]
+    public async Task A_union_is_refused_at_the_start_with_a_serializer_that_would_lose_its_value()
+    {
+        var number = Array.FindIndex(Cases, static one => one.Name == "union, case added");
+
+        var refusal = await new Deployments(number, CompiledRelease.Newtonsoft).StartAsync(Releases.Value[0]);
+
+        Assert.Contains($"C{number}.U", refusal);
     }
 
     [Fact]

@@ -14,7 +14,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// <em>traits</em>: its member, its class, whether it is the default, and for a collection its comparer and whether it
 /// has none, one or more elements. So a write only collects the traits, and is read back if one is new. Members whose
 /// types show that they are exact are not even visited, and with the binary serializer that is usually the whole state.
-/// Only a class that is <see cref="ClassFields.IsUnpredictable"/> is read back at each write.
+/// Only a class that is <see cref="ClassFields.IsUnpredictable"/> and a union with a classifier are read back at each
+/// write.
 /// </remarks>
 /// <param name="contract">Knows which members are exact; null for a serializer of the application.</param>
 /// <param name="shapes">Takes classes apart.</param>
@@ -220,7 +221,7 @@ internal sealed class ValueCheck(Contract? contract, StateShapes shapes, ICollec
             type.IsValueType ? System.Runtime.CompilerServices.RuntimeHelpers.GetUninitializedObject(type) : null
         )
         {
-            IsUnpredictable = known?.IsUnpredictable is true,
+            IsUnpredictable = known?.IsUnpredictable is true || contract?.IsClassified(type) is true,
         };
     }
 

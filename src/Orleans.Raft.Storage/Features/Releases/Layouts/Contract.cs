@@ -104,6 +104,10 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     public IEnumerable<Type> TypesIn(Type declared) =>
         Reach(declared, static type => type.Named).Types.Values.Select(static one => one.Runtime).OfType<Type>();
 
+    /// <summary>Whether a value may be read as another class, depending on what is in it.</summary>
+    public bool IsClassified(Type type) =>
+        Reach(type, static _ => []).Types.Values.Any(static one => one.Form is TypeLayout.ClassifiedUnion);
+
     /// <summary>Which fields of a class are stored; null if it is not stored by its members.</summary>
     public ClassFields? FieldsOf(Type type)
     {

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace Orleans.Raft.Storage.Releases;
 
-// The rules for numbers, enums and other plain values.
+// The rules for numbers, enums, unions and other values without members of their own.
 internal sealed partial class LayoutComparison
 {
     // Each type can hold the values of those before it.
@@ -93,6 +93,21 @@ internal sealed partial class LayoutComparison
                             ? !(Math.Abs(number) < (double)decimal.MaxValue && (double)(decimal)number == number)
                             : !number.Equals((float)number)
                     );
+    }
+
+    // A new case can take the values of another, or make them ambiguous.
+    private void CompareCases(TypePair pair, TypeLayout reading, string place)
+    {
+        pair.Members.AddRange(
+            from written in pair.Written.AllMembers
+            join heir in reading.AllMembers on written.Key equals heir.Key
+            select new MemberPair(written) { Type = Pair(written.Type, heir.Type, place) }
+        );
+        if (pair.Members.Count < Math.Max(pair.Written.AllMembers.Length, reading.AllMembers.Length))
+        {
+            var change = new Change(place, "was stored with other cases", "Keep the cases of the union.");
+            Add(pair.Changes, change with { Evidence = Evidence.Rewriting, IsOfNewValues = true });
+        }
     }
 
     private void CompareEnums(TypePair pair, string owner, TypeLayout reading)

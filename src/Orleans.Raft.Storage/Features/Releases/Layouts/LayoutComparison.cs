@@ -218,6 +218,9 @@ internal sealed partial class LayoutComparison
                 break;
             case (TypeLayout.Any, TypeLayout.Any or TypeLayout.Object):
                 break;
+            case (TypeLayout.Union, TypeLayout.Union) or (TypeLayout.ClassifiedUnion, TypeLayout.ClassifiedUnion):
+                CompareCases(pair, reading, place);
+                break;
             case var (one, other) when one == other:
                 CompareSections(pair, reading, place);
                 CompareMembers(pair, from, reading, place);

@@ -105,6 +105,14 @@ internal sealed record TypeLayout(string Form)
     /// <summary>A member of the type <c>object</c>, or an interface. Only its subclasses have members.</summary>
     public const string Any = "any";
 
+    /// <summary>
+    /// A union, whose members are its cases. A value is stored as its case, and its kind of JSON shows which that is.
+    /// </summary>
+    public const string Union = "union";
+
+    /// <summary>The same, if a classifier tells the case from the value's content.</summary>
+    public const string ClassifiedUnion = "classified union";
+
     /// <summary>A type that the application's own converter stores. It may have a sample.</summary>
     public const string Converted = "converted";
 

@@ -72,6 +72,15 @@ internal sealed class SystemTextJsonContract(
             JsonTypeInfoKind.Enumerable => ListOf(type, info.ElementType!),
             JsonTypeInfoKind.Dictionary => MapOf(type, info.KeyType!, info.ElementType!),
             JsonTypeInfoKind.Object => ClassOf(type, info),
+            JsonTypeInfoKind.Union => new(info.TypeClassifier is null ? TypeLayout.Union : TypeLayout.ClassifiedUnion)
+            {
+                Members =
+                [
+                    .. info.UnionCases.Select(one =>
+                        Part(StoredValue.Case + StateShapes.NameOf(one.CaseType), one.CaseType)
+                    ),
+                ],
+            },
             _ => type == typeof(object) ? new(TypeLayout.Any) : ConvertedOf(type),
         };
         return layout with

@@ -29,6 +29,9 @@ internal sealed class StoredValue(string key)
     /// <summary>The same for its values.</summary>
     public const string Values = "{value}";
 
+    /// <summary>Begins the key of a union's case. No tag is stored, so a value counts for each of the cases.</summary>
+    public const string Case = "{case}";
+
     private bool _isTarget;
     private bool _refersToOwner;
     private string? _content;
@@ -107,6 +110,7 @@ internal sealed class StoredValue(string key)
         {
             Keys => parts.Select(static one => new StoredValue("") { Text = one.Key }),
             Values or Elements => parts,
+            _ when member.StartsWith(Case, StringComparison.Ordinal) => [this],
             _ when Before(Keys) is { } field => byKey[field].Where(static (_, at) => at % 2 == 0),
             _ when Before(Values) is { } field => byKey[field].Where(static (_, at) => at % 2 == 1),
             _ => byKey[Before(Elements) ?? member],
