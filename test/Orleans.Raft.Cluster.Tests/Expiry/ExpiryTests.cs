@@ -65,8 +65,10 @@ public sealed class ExpiryTests : IAsyncLifetime
         Assert.True(await ActivationFindsAsync("0"));
         await _scene.ExpectAsync("status", 1, "Expiry is paused, because an operator has paused it.");
         await Until.AsyncTrue(
-            () => _scene.ExpectAsync("status", 1, "index-check"),
-            static run => run.Output.Contains("Work     backup-sweep", StringComparison.Ordinal)
+            () => _scene.ExpectAsync("status", 1),
+            static run =>
+                run.Output.Contains("Work     backup-sweep", StringComparison.Ordinal)
+                && run.Output.Contains("index-check", StringComparison.Ordinal)
         );
         await _scene.ExpectAsync("expiry status --days soon", 1, "whole number");
         await _scene.ExpectAsync("expiry resume --yes", 0, $"{Many + 1} of {Many + 2} states 'pass'");
