@@ -178,6 +178,9 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         CancellationToken cancellationToken
     )
     {
+        const string TlsHint =
+            "If the voters have ServerTls, this process needs ClientTls, and where they require it, a certificate that "
+            + "they trust, with its private key.";
         try
         {
             var sent = await stream
@@ -195,11 +198,14 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         {
             throw new TransportException($"What answers there is not a clustering voter. {PortHint}", inner: failure);
         }
+        catch (IOException failure) when (failure.InnerException is not (null or SocketException))
+        {
+            // With TLS 1.3, a client learns only at its first read that its certificate is refused.
+            throw TransportException.OfTls(failure, TlsHint);
+        }
 
         throw new TransportException(
-            "The other end closed the connection instead of sending a challenge; its log says why. If the voters have "
-                + "ServerTls, this process needs ClientTls, and where they require it, a certificate that they trust, "
-                + "with its private key."
+            $"The other end closed the connection instead of sending a challenge; its log says why. {TlsHint}"
         );
     }
 
