@@ -66,7 +66,7 @@ public sealed class ToolErrorTests
     [InlineData("state", 64, "say what to do")]
     [InlineData("state list --limit many", 64, "many")]
     [InlineData("state get till", 64, "give a grain type and a key")]
-    [InlineData("inspect status", 64, "Required argument missing")]
+    [InlineData("inspect status", 64, "Required argument 'DIR' missing")]
     [InlineData("inspect dump no-such-directory shop/0", 3, "no-such-directory")]
     [InlineData("recover --no-such-option", 64, "recover")]
     [InlineData("backup verify ./no-such/backup", 1, "There is no backup")]
