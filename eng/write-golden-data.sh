@@ -22,8 +22,8 @@ for kind in "${@:-cluster}"; do
   archive=$PWD/test/Orleans.Raft.Cluster.Tests/Provider/Golden/$kind-$version.zip
   [ ! -e "$archive" ] || { echo "$archive exists, and golden data is never written again" >&2; exit 1; }
   [ "$kind" = cluster ] && program=ClusteringSilo || program=ReleaseSilo
-  silo=$work/source/test/$program/bin/Release/net11.0/$program.dll
-  [ -e "$silo" ] || dotnet build "$work/source/test/$program" -c Release --nologo -v q -p:TargetFramework=net11.0 \
+  silo=$work/source/test/$program/bin/Release/$program.dll
+  [ -e "$silo" ] || dotnet build "$work/source/test/$program" -c Release --nologo -v q -p:RollForward=Major -p:AppendTargetFrameworkToOutputPath=false \
     -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false -p:TreatWarningsAsErrors=false
 
   # The program ends by SIGKILL, after it has written the list of what the data holds.

@@ -51,7 +51,7 @@ internal static class Revision
 
         // Both revisions run on the same version of .NET.
         File.Copy(Path.Combine(root, "global.json"), Path.Combine(folder, "global.json"), overwrite: true);
-        const string Framework = "-p:TargetFramework=net11.0;TreatWarningsAsErrors=false";
+        const string Framework = "-p:RollForward=LatestMajor;TreatWarningsAsErrors=false";
         await RunAsync(project, "dotnet", "build", "-c", "Release", "-v", "quiet", "-nologo", Framework);
         return Directory
             .GetFiles(Path.Combine(project, "bin"), "Orleans.Raft.Benchmarks.dll", SearchOption.AllDirectories)

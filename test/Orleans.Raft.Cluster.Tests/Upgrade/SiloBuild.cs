@@ -8,15 +8,17 @@ internal static class SiloBuild
 {
     public const string Clustering = "ClusteringSilo";
 
-    // Only the behaviour of the build is judged, so no analyzer runs, and only the assemblies are written.
+    // Only the behaviour of the build is judged, so no analyzer runs, and only the assemblies are written. A release
+    // for an earlier .NET runs on that if it is installed, and otherwise on this one.
     private const string Arguments =
-        "-c Release --nologo -v q -p:TargetFramework=net11.0 -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false "
+        "-c Release --nologo -v q -p:RunAnalyzers=false -p:EnforceCodeStyleInBuild=false "
         + "-p:TreatWarningsAsErrors=false -p:GenerateDocumentationFile=false -p:DebugType=none "
-        + "-p:ProduceReferenceAssembly=false";
+        + "-p:ProduceReferenceAssembly=false -p:RollForward=Major -p:UseAppHost=false "
+        + "-p:AppendTargetFrameworkToOutputPath=false";
 
     /// <summary>Path of the silo's assembly in a copy of the source.</summary>
     public static string AssemblyIn(string folder, string program = Clustering) =>
-        Path.Combine(folder, $"test/{program}/bin/Release/net11.0/{program}.dll");
+        Path.Combine(folder, $"test/{program}/bin/Release/{program}.dll");
 
     public static async Task BuildAsync(string folder, string program = Clustering)
     {
