@@ -14,7 +14,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Admin;
 
 /// <summary>Follows what a move prints, word for word, until the move has ended and the grains have their states.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed partial class MoveRemedyTests
 {
     private const string FetchOne = "move fetch --grain GRAIN --name NAME";

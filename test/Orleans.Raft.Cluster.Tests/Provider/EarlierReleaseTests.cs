@@ -15,7 +15,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// groups that have moved, and a fourth silo that was removed. The test silo of that revision wrote them. Later releases
 /// have <see cref="Upgrade.GoldenClusterTests"/>.
 /// </summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class EarlierReleaseTests : IDisposable
 {
     private const string Later = "later";
