@@ -54,9 +54,9 @@ internal class Platform
     public virtual bool IsMachineBusy => PauseMeter.IsMachineBusy;
 
     /// <summary>
-    /// Whether the process is bound to one core that is often idle. Its threads may still wait for each other there.
+    /// Whether it may use cores that are often idle. Its threads may still wait for each other in bursts.
     /// </summary>
-    public virtual bool HasIdleCore => PauseMeter.HasIdleCore;
+    public virtual bool HasIdleCores => PauseMeter.HasIdleCores;
 
     /// <summary>The processors that the process may use.</summary>
     public virtual int Processors => Environment.ProcessorCount;
@@ -112,7 +112,7 @@ internal class Platform
         private static volatile bool _lacksProcessors;
         private static volatile bool _hasSpareProcessor;
         private static volatile bool _isMachineBusy;
-        private static volatile bool _hasIdleCore;
+        private static volatile bool _hasIdleCores;
         private static (long At, TimeSpan Collecting) _woke = (Stopwatch.GetTimestamp(), GC.GetTotalPauseDuration());
         private static (long End, TimeSpan Length, bool IsCollection) _last;
 
@@ -124,7 +124,7 @@ internal class Platform
 
         public static bool IsMachineBusy => _isMachineBusy;
 
-        public static bool HasIdleCore => _hasIdleCore;
+        public static bool HasIdleCores => _hasIdleCores;
 
         // After a pause, the reader may run before that thread.
         public static ProcessPause Last
@@ -161,7 +161,7 @@ internal class Platform
 
                 (var isShort, _hasSpareProcessor) = processors.Measure(elapsed);
                 _isMachineBusy = processors.IsMachineBusy;
-                _hasIdleCore = processors is { HasOneCore: true, IsMachineBusy: false };
+                _hasIdleCores = processors.HasIdleCores;
                 sinceShort = isShort ? TimeSpan.Zero : sinceShort + Sleep;
                 _lacksProcessors = sinceShort < ShortageMemory;
             }

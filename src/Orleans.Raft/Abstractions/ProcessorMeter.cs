@@ -15,10 +15,13 @@ namespace Orleans.Raft;
 /// </remarks>
 internal sealed class ProcessorMeter
 {
+    private const double MostCollecting = 0.25;
+
     private TimeSpan _used = Environment.CpuUsage.TotalTime;
     private TimeSpan _collecting = GC.GetTotalPauseDuration();
     private TimeSpan? _ready;
     private (long Idle, long All) _machine;
+    private bool _mayUseAllCores;
 
     /// <summary>
     /// Whether the cores that the process may use were idle for less than a fifth of the last second. False where that
@@ -26,19 +29,21 @@ internal sealed class ProcessorMeter
     /// </summary>
     public bool IsMachineBusy { get; private set; }
 
-    /// <summary>Whether the process is known to be bound to a single core, and not only by a quota.</summary>
-    public bool HasOneCore { get; private set; }
+    /// <summary>Whether those cores are known to have idle time, from which no quota or collector keeps it.</summary>
+    public bool HasIdleCores { get; private set; }
 
     /// <summary>The decision. Each figure is a multiple of the time that has passed.</summary>
     public static bool IsShort(double used, double collecting, double? ready, int processors) =>
-        used >= 0.8 * processors || collecting >= 0.25 || ready >= Math.Max(1, used);
+        used >= 0.8 * processors || collecting >= MostCollecting || ready >= Math.Max(1, used);
 
     /// <summary>
     /// Whether a further thread of a process at work would have had a processor to itself. Where the waiting time is
     /// not known, a process that gets little processor time may be starved.
     /// </summary>
     public static bool HasSpare(double used, double collecting, double? ready, int processors) =>
-        used <= processors - 1 && collecting < 0.25 && (ready is null ? used >= 0.6 : ready <= Math.Max(0.1, used / 4));
+        used <= processors - 1
+        && collecting < MostCollecting
+        && (ready is null ? used >= 0.6 : ready <= Math.Max(0.1, used / 4));
 
     /// <summary>Both decisions for the time since the last call.</summary>
     public (bool IsShort, bool HasSpare) Measure(TimeSpan elapsed)
@@ -56,6 +61,7 @@ internal sealed class ProcessorMeter
         var collectingShare = (_collecting - collecting) / elapsed;
         var readyShare = (_ready - ready) / elapsed;
         IsMachineBusy = OperatingSystem.IsLinux() && usedShare >= 0.05 && MeasureMachine();
+        HasIdleCores = _mayUseAllCores && !IsMachineBusy && collectingShare < MostCollecting;
         return (
             IsShort(usedShare, collectingShare, readyShare, Environment.ProcessorCount),
             HasSpare(usedShare, collectingShare, readyShare, Environment.ProcessorCount)
@@ -89,7 +95,7 @@ internal sealed class ProcessorMeter
 
             // The sums fall if the process has lost cores.
             _machine = passed < 0 ? now : _machine;
-            HasOneCore = cores.Length == 1;
+            _mayUseAllCores = cores.Length <= Environment.ProcessorCount;
             if (passed < 100 * Environment.ProcessorCount)
             {
                 return IsMachineBusy;

@@ -40,11 +40,14 @@ internal sealed class SimProcess : Platform
 
     public bool HasBusyProcessors { get; set; }
 
-    public override bool LacksProcessors => HasBusyProcessors;
+    /// <summary>Its threads wait for each other, on cores that are idle in between.</summary>
+    public bool HasBursts { get; set; }
+
+    public override bool LacksProcessors => HasBusyProcessors || HasBursts;
 
     public override bool IsMachineBusy => HasBusyProcessors;
 
-    public override bool HasIdleCore => false;
+    public override bool HasIdleCores => HasBursts;
 
     public override bool HasSpareProcessor =>
         !HasBusyProcessors && ProcessorMeter.HasSpare(Cores.Used, collecting: 0, ready: null, Cores.Count);

@@ -28,6 +28,12 @@ internal static class SharedRoundScenarios
         var callers = Task.WhenAll(Enumerable.Range(0, 3).Select(CallAsync));
         var leader = (await UntilLeadersAsync(1))[0];
 
+        // A silo with idle cores has room, although its threads wait in bursts.
+        Enumerable.Range(0, 3).ToList().ForEach(silo => silos[silo].Process.HasBursts = true);
+        await world.WaitAsync(Seconds(15));
+        Assert.Equal(leader, Assert.Single(await LeadersAsync()));
+        Enumerable.Range(0, 3).ToList().ForEach(silo => silos[silo].Process.HasBursts = false);
+
         // Silos on one busy machine have nothing to give each other.
         Enumerable.Range(0, 3).ToList().ForEach(silo => silos[silo].Process.HasBusyProcessors = true);
         await world.WaitAsync(Seconds(7));

@@ -115,11 +115,14 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
             _busyUntil = _busy.Seconds >= BusySeconds ? now + BusyMemory : _busyUntil;
         }
 
-        // Silos that share a busy machine gain nothing from each other.
+        // Silos that share a machine gain nothing from each other, whether it is busy or has idle time for all of them.
         var isCrowded =
             bytes >= MostBytes
             || calls >= MostCalls
-            || (Platform.Current.LacksProcessors && Announced().Any(static load => !load.IsMachineBusy));
+            || (
+                Platform.Current is { LacksProcessors: true, HasIdleCores: false }
+                && Announced().Any(static load => !load.IsMachineBusy)
+            );
         _crowdedFor = isCrowded ? _crowdedFor + 1 : 0;
         if (_crowdedFor >= CrowdedSeconds && (now < _refusesUntil || (IsOn && LeadsForOthers())))
         {

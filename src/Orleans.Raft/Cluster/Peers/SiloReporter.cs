@@ -88,7 +88,7 @@ internal sealed class SiloReporter(
             },
             MaxGroupBytes = placement.MaxGroupBytes,
             Processors = Platform.Current.Processors,
-            HasSpareProcessor = !Platform.Current.LacksProcessors || Platform.Current.HasIdleCore,
+            HasSpareProcessor = Platform.Current is { LacksProcessors: false } or { HasIdleCores: true, Processors: 1 },
             IsInService = IsInService,
             SteadyTicks = steadyFor.Ticks,
             Failure = failure,
