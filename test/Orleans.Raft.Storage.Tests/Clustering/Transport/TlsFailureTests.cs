@@ -83,7 +83,7 @@ public sealed class TlsFailureTests(ITestOutputHelper output) : IDisposable
         tls.ClientCertificates = [withoutKey];
         await using var server = new StubHandler(_log, ServerTls());
         await using var link = Dial(() => server.Port, tls);
-        await BothSayAsync("with its private key", "RemoteCertificateNotAvailable");
+        await BothSayAsync("with its private key", "peer did not return a certificate");
     }
 
     [Fact]
