@@ -62,8 +62,12 @@ public sealed class BurstTests(BurstTests.Silos silos, ITestOutputHelper output)
         const int Calls = 1500;
         var calls = await _scenes.CallWithoutMajorityAsync(Calls);
         output.WriteLine($"{calls}; the last ended after {calls.Ended.Max(static call => call.Duration)}");
+
+        // A new client may try a dead gateway with its first calls, which then reach no silo.
+        var unsent = calls.Ended.Count(static call => call.Error is Runtime.Messaging.ConnectionFailedException);
+        Assert.InRange(unsent, 0, Calls / 5);
         Assert.Equal(
-            Calls,
+            Calls - unsent,
             calls.Ended.Count(static call => call.Error is RaftUnavailableException or OutcomeUnknownException)
         );
     }
