@@ -41,6 +41,9 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     // As of the commands so far. They are first read when the group owns slots, so no page of a split changes them.
     private readonly Dictionary<(long Generation, ulong Kind), ulong> _fences = [];
 
+    // Likewise whether the group has begun a pass, which each clear asks. A pass is only ever replaced by the next.
+    private (long Generation, bool? Exists) _pass;
+
     public static RowKind[] RowKinds { get; } = [RowKind.Shared(StoredTags.StateRows.PurgeFence)];
 
     /// <summary>Backups have no tombstones.</summary>
@@ -101,13 +104,19 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
                     MoveEpoch = gate.Epoch,
                 };
         rows.Put(PassKey, next.ToByteArray());
+        _pass = (rows.Generation, true);
         return step.Next.IsEmpty ? [] : [Tag];
     }
 
     // Lets the next pass find a new tombstone.
-    private static void OnCleared(IScannedRows rows, ReadOnlySpan<byte> key, long index)
+    private void OnCleared(IScannedRows rows, ReadOnlySpan<byte> key, long index)
     {
-        if (rows.Get(PassKey) is not null)
+        if (_pass.Exists is null || _pass.Generation != rows.Generation)
+        {
+            _pass = (rows.Generation, rows.Get(PassKey) is not null);
+        }
+
+        if (_pass.Exists is true)
         {
             rows.Put([StatePrefix, .. key], BytesOf((ulong)index));
         }
