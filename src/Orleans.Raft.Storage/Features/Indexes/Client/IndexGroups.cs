@@ -71,6 +71,22 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
         CancellationToken cancellationToken
     ) => IndexPage.Decode(group.Id, await group.ProposeAsync(command.Encode(), cancellationToken));
 
+    /// <summary>Deletes an index in one group. The answer has it if somebody has defined it again.</summary>
+    public static async Task<IndexPage> DropAsync(
+        IRaftGroup group,
+        StoredIndex index,
+        CancellationToken cancellationToken
+    )
+    {
+        var page = await ProposeAsync(group, new(IndexCommandKind.Drop, index.Id, index.Encode()), cancellationToken);
+        while (page.Index is { Stage: IndexStage.Dropping })
+        {
+            page = await ProposeAsync(group, new(IndexCommandKind.Clear, index.Id), cancellationToken);
+        }
+
+        return page;
+    }
+
     public ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
         router.OwnersAsync(cancellationToken);
 

@@ -160,13 +160,7 @@ internal sealed class IndexManagement(
         CancellationToken cancellationToken
     )
     {
-        var drop = new IndexCommand(IndexCommandKind.Drop, index.Id, index.Encode());
-        var page = await IndexGroups.ProposeAsync(group, drop, cancellationToken);
-        while (page.Index is { Stage: IndexStage.Dropping })
-        {
-            page = await IndexGroups.ProposeAsync(group, new(IndexCommandKind.Clear, index.Id), cancellationToken);
-        }
-
+        var page = await IndexGroups.DropAsync(group, index, cancellationToken);
         return page.Index is null ? page : throw StillDeclared(index.Name, index.Version, "Another silo");
     }
 
