@@ -5,6 +5,7 @@ using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Admin;
 using Orleans.Raft.Cluster.Tests.Advice;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
@@ -20,6 +21,9 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 [Trait("Pace", "Waiting")]
 public sealed class MixedReleaseTests : ReleaseScene
 {
+    // Too many states to compare them all for each query.
+    private const int Many = 10_500;
+
     [Fact]
     public async Task A_conversion_takes_two_rolling_deployments_under_load()
     {
@@ -176,8 +180,10 @@ public sealed class MixedReleaseTests : ReleaseScene
         Assert.Equal(31, await PurseOn(0).ReadAsync());
     }
 
-    [Fact]
-    public async Task An_index_is_compared_until_the_last_silo_that_records_no_selector_is_upgraded()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_index_is_compared_as_long_as_a_silo_that_records_no_selector_may_write(bool isRolledBack)
     {
         var purses = RaftIndex.For<ClassPurseGrain, PurseClass>("purse");
         var (cents, euros) = (purses.On("amount", one => one.Cents), purses.On("amount", one => one.Cents / 100));
@@ -189,25 +195,31 @@ public sealed class MixedReleaseTests : ReleaseScene
                 }
             );
         await StartAsync(typeof(UnsampledPurseGrain), [0]);
+        Configure = static silo => silo.AddRaft(static raft => raft.HoldUpgrade = true);
+        await DeployAsync(typeof(UnsampledPurseGrain));
         await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(cents));
-        await PayInAsync<PurseClass>(1, key: 9, cents: 0);
         await Until.AsyncTrue(() => CountAsync(1, cents), static _ => true);
+        await FillAsync(1);
 
-        // The second silo now looks like one of 0.6.0.
+        // The second silo now looks like one of 0.6.0. After a rollback, that still has its record.
+        string[] recorded = isRolledBack ? ["s1", "s2"] : ["s1"];
         await new HistoryStore(Silos[0].GetRequiredKeyedService<GroupRouter>(Provider)).ChangeAsync(
-            static history => history with { Selectors = null, Releases = [new("plain", [], ["s1"])] },
+            history => history with { Selectors = null, Releases = [new("plain", [], recorded)] },
             default
         );
         await StartAsync(typeof(ClassPurseGrain), [2], options => options.Indexes.Add(euros));
-        await PayInAsync<PurseClass>(2, key: 9, cents: 0);
-        Assert.Equal(1, await CountAsync(2, euros));
+        await PayInAsync<PurseClass>(2, key: -1, cents: 0);
+        await PayInAsync<PurseClass>(1, key: -2, cents: 0);
+        Assert.Equal(Many + 2, await CountAsync(2, euros));
 
         await PayInAsync<PurseClass>(1);
         await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => CountAsync(2, euros));
 
         await Silos.StopAsync(1);
         await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(euros));
-        Assert.Equal(2, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
+        await Silos[0].GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0).FinishUpgradeAsync();
+        Assert.Equal(Many + 2, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
+        await EndsDisputeAsync();
     }
 
     [Fact]
@@ -219,9 +231,11 @@ public sealed class MixedReleaseTests : ReleaseScene
         await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(cents));
         await Until.AsyncTrue(() => CountAsync(1, cents), static _ => true);
         await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 1);
+        await FillAsync(1);
         await StartAsync(typeof(ClassPurseGrain), [2], options => options.Indexes.Add(euros));
         await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 2);
-        Assert.Equal(0, await CountAsync(2, euros));
+        Assert.Equal(Many, await CountAsync(2, euros));
+        Assert.Equal(Many, await Until.AsyncTrue(() => CountAsync(1, cents), static _ => true));
 
         await PayInAsync<PurseClass>(1);
         await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => CountAsync(2, euros));
@@ -230,8 +244,8 @@ public sealed class MixedReleaseTests : ReleaseScene
 
         // No further silo starts, which could notice that the deployment has ended.
         await Silos.StopAsync(1);
-        Assert.Equal(2, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
-        Assert.Single((await HistoryAsync()).History.Selectors!);
+        Assert.Equal(Many, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
+        await EndsDisputeAsync();
     }
 
     [Fact]
@@ -259,6 +273,20 @@ public sealed class MixedReleaseTests : ReleaseScene
 
         Assert.Equal((5m, 7), (converted.CommittedState.Euros, converted.CommittedSequenceId));
         Assert.Equal((4.5m, 8), (converted.PendingStates[0].State.Euros, converted.PendingStates[0].SequenceId));
+    }
+
+    private Task FillAsync(int silo) =>
+        Parallel.ForAsync(0, Many, new ParallelOptions { MaxDegreeOfParallelism = 64 }, async (key, _) =>
+            await PayInAsync<PurseClass>(silo, key, cents: 0)
+        );
+
+    private async Task EndsDisputeAsync()
+    {
+        await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 1);
+        await Until.AsyncTrue(
+            () => Silos[0].GetRequiredKeyedService<IndexGroups>(Provider).FindAsync("witness:amount", 1, default),
+            static witnesses => witnesses is []
+        );
     }
 
     private async Task<long> CountAsync(int silo, RaftIndex<PurseClass> index) =>

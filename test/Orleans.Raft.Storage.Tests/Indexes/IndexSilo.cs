@@ -104,7 +104,7 @@ internal sealed class IndexSilo(SplitModel model, params RaftIndex[] declared) :
 
     public void Dispose() => _services.Dispose();
 
-    private T Get<T>()
+    public T Get<T>()
         where T : notnull => _services.GetRequiredKeyedService<T>(SplitModel.States);
 
     private static async Task WorkAsync(GroupIndexBuilder builder, int steps)

@@ -117,6 +117,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         {
             Require(current);
             Open(current);
+            await Check.Selectors.PrepareAsync(current.History, cancellationToken);
         }
         else if (
             await TryCheckAsync(RaftReadOptions.Local, LocalLimit, cancellationToken) is
@@ -268,6 +269,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
             {
                 if ((_isActive || IsAwaited) && await MayAnswerAsync(stopping) && await TryRecordAsync(stopping))
                 {
+                    await (Serializers.WriteGate.IsOpen ? Check.Selectors.WatchAsync(stopping) : Task.CompletedTask);
                     return;
                 }
             }
@@ -318,7 +320,6 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         await Check.Selectors.AnnounceAsync(check.History, stopping);
         Serializers.WriteGate.Open();
         await Check.AnnounceStoredKindsAsync(stopping);
-        await Check.Selectors.SettleAsync(stopping);
         return true;
     }
 

@@ -1,10 +1,8 @@
-using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
-using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
@@ -22,8 +20,9 @@ namespace Orleans.Raft.Storage.Releases;
 /// </para>
 /// <para>
 /// The old silos write on after that, perhaps a state on which the two differ. So the history keeps both hashes, and
-/// the index is <em>disputed</em>. Each query of it compares again, and fails if a state differs or there are too many.
-/// The first comparison after the other code has stopped ends the dispute, and has the index built again if need be.
+/// the index is <em>disputed</em>. Each query of it compares the states that a <see cref="WitnessIndex"/> lists as
+/// written since, and fails if one differs. When the other code has stopped, a last comparison of all states ends the
+/// dispute, and has the index built again if need be.
 /// </para>
 /// <para>
 /// No silo learns of a dispute late. One that becomes active reads the history before its first query. One that brings
@@ -32,11 +31,6 @@ namespace Orleans.Raft.Storage.Releases;
 /// </remarks>
 internal sealed partial class SelectorCheck(string provider, IServiceProvider services)
 {
-    private const int PageStates = 512;
-
-    // So many states are compared for a query while other code still writes.
-    private const int MaxStatesPerQuery = 10_000;
-
     // The hash of the code that has filled an index whose entries could not be compared. No silo has it.
     private const string Unknown = "unknown";
 
@@ -44,9 +38,9 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     private const string Unrecorded = "unrecorded";
 
     private static readonly TimeSpan QueryLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
-    private readonly ConcurrentDictionary<ulong, Dispute> _disputes = new();
     private readonly HashSet<LocalIndex> _verified = [];
 
     /// <summary>Each index, as its id and the hash of its code.</summary>
@@ -58,6 +52,12 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
                 static one => one,
                 static one => $"{one.Id:x16} {SelectorCode.HashOf(one.Declared.Declaration.Selectors):x8}"
             );
+
+    private Dictionary<ulong, Dispute> Disputes =>
+        LazyInitializer.EnsureInitialized(ref field, () => Codes.ToDictionary(static one => one.Key.Id, DisputeOf));
+
+    // A silo of 0.6.0 may start at any time until the level rises, and tells no other silo.
+    private bool AdmitsUnrecorded => Host.Catalog?.FeatureLevel <= FeatureLevels.Floor;
 
     private IFeatureHost Host => field ??= services.GetRequiredService<IFeatureHost>();
 
@@ -83,7 +83,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
                 if (
                     !isRunning
                     && !_verified.Contains(index)
-                    && await FindStaleAsync(index, long.MaxValue, cancellationToken) is ({ } grain, _)
+                    && await VerifyAsync(Disputes[index.Id], known, cancellationToken) is { } grain
                 )
                 {
                     check.Refusals.Add(Explain(index, grain));
@@ -92,7 +92,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
                 _verified.Add(index);
             }
-            catch (RaftException) when (OthersThan(code, known) is [])
+            catch (Exception exception) when (IsOutage(exception) && OthersThan(code, known) is [])
             {
                 // The index is new, or from 0.6.0. A group without a majority must not keep the silo from serving the
                 // others, so the comparison is left to the first query.
@@ -102,8 +102,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             next.Add(code);
         }
 
-        // Until then, a silo of 0.6.0 may write.
-        if (Host.Catalog?.FeatureLevel <= FeatureLevels.Floor)
+        if (AdmitsUnrecorded)
         {
             next = [.. next.Union(Codes.Keys.Select(static one => $"{one.Id:x16} {Unrecorded}"))];
         }
@@ -131,36 +130,60 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     }
 
     /// <summary>Another silo is about to write with other code.</summary>
-    public void OnDisputed(ulong index) => _disputes.GetValueOrDefault(index)?.Notice();
+    public void OnDisputed(ulong index) => Disputes.GetValueOrDefault(index)?.Notice();
 
-    /// <summary>Ends the disputes whose other code has stopped.</summary>
-    public Task SettleAsync(CancellationToken cancellationToken) =>
-        Task.WhenAll(Codes.Keys.Select(CompareSoonAsync)).WaitAsync(cancellationToken);
+    /// <summary>Compares the disputed indexes before the silo is active, so that its first queries need not.</summary>
+    public async Task PrepareAsync(ReleaseHistory history, CancellationToken cancellationToken)
+    {
+        var comparing =
+            from dispute in Disputes.Values
+            let others = OthersThan(dispute.Code, history.Selectors ?? [])
+            where others is not [] && !others.Any(static one => Is(one, Unknown))
+            select CompareSoonAsync(dispute);
+        try
+        {
+            await Task.WhenAll(comparing).WaitAsync(cancellationToken);
+        }
+        catch (Exception exception) when (IsOutage(exception))
+        {
+            OnPostponed(exception);
+        }
+    }
+
+    /// <summary>Keeps the witnesses' lists short, and ends the disputes whose other code has stopped.</summary>
+    public Task WatchAsync(CancellationToken stopping) =>
+        Task.WhenAll(
+            Disputes.Values.Select(dispute =>
+                RoundLoop.RunAsync(Interval, Host.Time, token => LookAsync(dispute, token), OnPostponed, stopping)
+            )
+        );
 
     /// <summary>Completes when a query may read an index, and again when it may return what it has read.</summary>
+    /// <returns>Null, or what a builder has to do before the index can be compared.</returns>
     /// <exception cref="RaftIndexNotReadyException">Its entries may be those of other selectors.</exception>
-    public async ValueTask AdmitAsync(LocalIndex index, CancellationToken cancellationToken)
+    public async ValueTask<string?> AdmitAsync(LocalIndex index, CancellationToken cancellationToken)
     {
-        if (index.Stored.IsOfWriteTime || DisputeOf(index.Id) is not { IsSettled: false } dispute)
+        if (Disputes.GetValueOrDefault(index.Id) is not { IsSettled: false } dispute)
         {
-            return;
+            return null;
         }
 
-        var comparing = CompareSoonAsync(index);
+        var comparing = CompareSoonAsync(dispute);
         comparing.Ignore();
-        if (dispute.IsExempt)
-        {
-            return;
-        }
-
         await comparing.CompletesWithinAsync(QueryLimit, Host.Time, cancellationToken);
         cancellationToken.ThrowIfCancellationRequested();
-        if ((comparing.IsCompleted ? await comparing : "Its entries are being compared with the states.") is { } reason)
+        return (comparing.IsCompleted ? await comparing : null) switch
         {
-            throw new RaftIndexNotReadyException(
-                $"Index {index} of '{provider}' is not ready, because its selectors may have changed. {reason}"
-            );
-        }
+            null => throw NotReady("Its entries are being compared with the states."),
+            { Different: { } grain } => throw NotReady(
+                $"Another release has given grain {grain} other entries. It is built again when all silos run the "
+                    + $"same release{(AdmitsUnrecorded ? ", and the upgrade of Orleans.Raft is finished" : "")}."
+            ),
+            var found => found.Incomplete,
+        };
+
+        RaftIndexNotReadyException NotReady(string reason) =>
+            new($"Index {index} of '{provider}' is not ready, because its selectors may have changed. {reason}");
     }
 
     private static string[] OthersThan(string code, string[] known) =>
@@ -178,7 +201,14 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     private static bool Serves(ClusterMember? member) =>
         member?.Status is SiloStatus.Active or SiloStatus.ShuttingDown or SiloStatus.Stopping;
 
-    private Dispute DisputeOf(ulong index) => _disputes.GetOrAdd(index, static _ => new());
+    private static bool IsOutage(Exception exception) => exception is RaftException or OutcomeUnknownException;
+
+    private Dispute DisputeOf(KeyValuePair<LocalIndex, string> own)
+    {
+        var serializers = services.GetRequiredKeyedService<StateSerializers>(provider);
+        var keys = new StoredKeys(own.Key, Groups, serializers, () => LogVerifying(provider, own.Key.Stored.Name));
+        return new(own.Key, own.Value, keys, new(own.Key, own.Value, Groups, keys));
+    }
 
     private IEnumerable<LocalIndex> ChangedIn(ReleaseHistory history) =>
         from own in Codes
@@ -220,22 +250,37 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             .WaitAsync(cancellationToken);
     }
 
-    // A silo that has recorded no release may have 0.6.0, as long as the cluster admits that.
-    private bool IsUnrecordedInUse(ReleaseHistory history) =>
-        Host.Catalog is { FeatureLevel: <= FeatureLevels.Floor } catalog
-        && Host.Peers.Running.Concat(catalog.Silos.Where(Holders.Includes).Select(static one => one.Silo))
-            .Any(silo => history.ReleaseOf(silo) is null);
-
     private IEnumerable<string> InUse(ReleaseHistory history) =>
         from other in history.Releases ?? []
         where other.Silos.Any(silo => silo != Host.Silo && !Host.Peers.IsGone(silo))
         from code in other.Selectors ?? []
         select code;
 
-    // A comparison must begin after the query that it serves. All that come while one runs share the next.
-    private Task<string?> CompareSoonAsync(LocalIndex index)
+    // If the index will be disputed, the witness keeps the result. It can't get past a build or a pending state.
+    private async Task<GrainId?> VerifyAsync(Dispute dispute, string[] known, CancellationToken cancellationToken)
     {
-        var dispute = DisputeOf(index.Id);
+        if (!AdmitsUnrecorded && OthersThan(dispute.Code, known) is [])
+        {
+            return await dispute.Keys.FindDifferentAsync(cancellationToken);
+        }
+
+        var found = await dispute.Witness.CompareAsync(mayDefine: true, cancellationToken);
+        var different = found.Incomplete is null
+            ? found.Different
+            : await dispute.Keys.FindDifferentAsync(cancellationToken);
+        if (different is not null)
+        {
+            await dispute
+                .Witness.DropAsync(ofAnyCode: false, RaftReadOptions.Linearizable, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return different;
+    }
+
+    // A comparison must begin after the query that it serves. All that come while one runs share the next.
+    private Task<Compared> CompareSoonAsync(Dispute dispute)
+    {
         lock (dispute)
         {
             if (!dispute.IsWaiting)
@@ -247,7 +292,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             return dispute.Last;
         }
 
-        async Task<string?> AfterAsync(Task running)
+        async Task<Compared> AfterAsync(Task running)
         {
             await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
             lock (dispute)
@@ -255,125 +300,105 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
                 dispute.IsWaiting = false;
             }
 
-            return await CompareAsync(index, dispute);
+            return await CompareAsync(dispute);
         }
     }
 
-    // Returns why a query must fail. Each of its reads has a time limit.
-    private async Task<string?> CompareAsync(LocalIndex index, Dispute dispute)
+    // Each of its requests has a time limit.
+    private async Task<Compared> CompareAsync(Dispute dispute)
     {
-        const string Later = "It answers again when all silos run the same release.";
         var none = CancellationToken.None;
+        if (!AdmitsUnrecorded && await ReadDisputeAsync(dispute, none) is null)
+        {
+            return Compared.Same;
+        }
 
+        // Another silo may just have ended the dispute, and dropped the witness.
+        var found = await dispute.Witness.CompareAsync(mayDefine: false, none);
+        return !found.LacksWitness ? found
+            : await ReadDisputeAsync(dispute, none) is null ? Compared.Same
+            : await dispute.Witness.CompareAsync(mayDefine: true, none);
+    }
+
+    // The history, or null if the index is not disputed.
+    private async Task<ReleaseHistory?> ReadDisputeAsync(Dispute dispute, CancellationToken cancellationToken)
+    {
         // A silo that was not active when it read the history may not be told of the next dispute.
         var notices = Serves(Host.Peers.Members.GetValueOrDefault(Host.Silo)) ? dispute.Notices : 0;
-        var history = (await Store.ReadAsync(RaftReadOptions.Linearizable, none)).History;
-        var others = OthersThan(Codes[index], history.Selectors ?? []);
-        var isUpgrade = others is [var only] && Is(only, Unrecorded);
-        var isUnrecordedInUse = others.Any(static one => Is(one, Unrecorded)) && IsUnrecordedInUse(history);
-        var isInUse = isUnrecordedInUse || others.Intersect(InUse(history)).Any();
-        var (differing, isComplete) =
-            others is [] ? (null, true)
-            : dispute.IsTooLarge ? (null, false)
-            : await FindStaleAsync(index, MaxStatesPerQuery, none);
-        dispute.IsTooLarge = !isComplete;
+        var history = (await Store.ReadAsync(RaftReadOptions.Linearizable, cancellationToken)).History;
+        var known = history.Selectors ?? [];
 
-        // An upgrade seldom changes a selector too, and must not fail the queries of every large index.
-        dispute.Exempted = isUpgrade && !isComplete ? notices : 0;
-        if (isInUse)
+        // The first upgraded silo answers queries before it has stored any hash.
+        if (OthersThan(dispute.Code, known) is not [] || (AdmitsUnrecorded && !known.Contains(dispute.Code)))
         {
-            return differing is not null ? $"Another release has given grain {differing} other entries. {Later}"
-                : isComplete || isUpgrade ? null
-                : $"It has too many states to compare them for each query. {Later}";
+            dispute.MayHaveWitness = true;
+            return history;
         }
 
-        differing = isComplete ? differing : (await FindStaleAsync(index, long.MaxValue, none)).Stale;
-        await (others is [] ? Task.CompletedTask : EndAsync(index, others, differing));
         dispute.Settled = notices;
-        return differing is null ? null : "It is being built again.";
+        return null;
     }
 
-    private async Task EndAsync(LocalIndex index, string[] others, GrainId? differing)
+    private async Task LookAsync(Dispute dispute, CancellationToken stopping)
     {
-        if (differing is { } grain)
+        var isDisputed = !dispute.IsSettled && (AdmitsUnrecorded || await TryEndAsync(dispute, stopping) is false);
+        if (isDisputed && await dispute.Witness.HasWorkAsync(stopping))
+        {
+            await CompareSoonAsync(dispute).WaitAsync(stopping);
+        }
+        else if (dispute is { IsSettled: true, MayHaveWitness: true })
+        {
+            // A comparison that is still running could define another.
+            await ((Task)dispute.Last).WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await dispute.Witness.DropAsync(ofAnyCode: true, RaftReadOptions.Local, stopping);
+            dispute.MayHaveWitness = false;
+        }
+    }
+
+    // False if other code still runs. Queries go on with the witness meanwhile.
+    private async Task<bool> TryEndAsync(Dispute dispute, CancellationToken stopping)
+    {
+        if (await ReadDisputeAsync(dispute, stopping) is not { } history)
+        {
+            return true;
+        }
+
+        var others = OthersThan(dispute.Code, history.Selectors ?? []);
+        if (others.Intersect(InUse(history)).Any())
+        {
+            return false;
+        }
+
+        // A silo that has just started may look as if it were gone.
+        await Host.Peers.ReadMembersAsync(stopping);
+        if (others.Intersect(InUse(history)).Any())
+        {
+            return false;
+        }
+
+        // It does not rely on the witness, which can miss a rebuild that a silo of 0.6.0 has ordered.
+        var index = dispute.Index.Stored;
+        if (await dispute.Keys.FindDifferentAsync(stopping) is { } grain)
         {
             await services
                 .GetRequiredKeyedService<IRaftIndexManagement>(provider)
-                .RebuildAsync(index.Stored.Name, index.Stored.Version, CancellationToken.None);
-            LogRebuilding(provider, index.Stored.Name, grain);
+                .RebuildAsync(index.Name, index.Version, stopping);
+            LogRebuilding(provider, index.Name, grain);
         }
 
         await Store.ChangeAsync(
             now =>
                 now with
                 {
-                    Selectors = [.. (now.Selectors ?? []).Union([Codes[index]]).Except(others.Except(InUse(now)))],
+                    Selectors = [.. (now.Selectors ?? []).Union([dispute.Code]).Except(others.Except(InUse(now)))],
                 },
-            CancellationToken.None
+            stopping
         );
+        return true;
     }
 
-    // A state that a selector fails on stops the index's queries by itself, and one that is pending has no entries yet.
-    private async Task<(GrainId? Stale, bool IsComplete)> FindStaleAsync(
-        LocalIndex index,
-        long limit,
-        CancellationToken cancellationToken
-    )
-    {
-        var read = new IndexRead(IndexReadKind.States, index.Id, MaxRows: PageStates, Flags: IndexReadFlags.Payloads);
-        var owners = await Groups.OwnersAsync(cancellationToken);
-        var listing = new SlotListing<IndexedRecord>(
-            owners,
-            from => read.From(from).Encode(),
-            static (group, bytes) =>
-                IndexPage.Decode(group, bytes) is var page && page.Result is IndexReadResult.Done
-                    ? new(page.Records, page.Next, page.Next.IsEmpty)
-                    : new([], default, true),
-            static state => state.Position
-        );
-        var serializers = services.GetRequiredKeyedService<StateSerializers>(provider);
-        var count = 0L;
-        foreach (var (_, slots) in owners.PartsOf(SlotMap.All))
-        {
-            await foreach (var (_, (key, record, _)) in listing.ReadAsync(slots, default, cancellationToken))
-            {
-                if (++count == PageStates)
-                {
-                    LogVerifying(provider, index.Stored.Name);
-                }
-
-                if (count > limit)
-                {
-                    return (null, false);
-                }
-
-                var grain = IndexGroups.GrainOf(index.Stored, key.Span);
-                if (
-                    StateIndexKeys.Find(record.IndexKeys, index.Id) is { IsPending: false } stored
-                    && !stored.Is(IndexKeyList.Failed)
-                    && record.Open(out var plain) is null
-                    && !plain.Serializer.IsNone
-                    && index.Evaluate(
-                        new RaftStateRecord(
-                            grain,
-                            index.Declared.StateName,
-                            plain.Serializer,
-                            plain.Bytes,
-                            "",
-                            serializers
-                        )
-                    )
-                        is (var now, null)
-                    && !stored.Is(now)
-                )
-                {
-                    return (grain, true);
-                }
-            }
-        }
-
-        return (null, true);
-    }
+    private void OnPostponed(Exception exception) =>
+        LogPostponed(IsOutage(exception) ? LogLevel.Debug : LogLevel.Warning, exception, provider);
 
     [LoggerMessage(
         9,
@@ -390,29 +415,36 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     )]
     private partial void LogRebuilding(string name, string index, GrainId grain);
 
-    private sealed class Dispute
+    [LoggerMessage(EventId = 11, Message = "Raft grain storage '{Name}': the selectors will be compared later.")]
+    private partial void LogPostponed(LogLevel level, Exception exception, string name);
+
+    private sealed class Dispute(LocalIndex index, string code, StoredKeys keys, WitnessIndex witness)
     {
         private int _notices = 1;
+
+        public LocalIndex Index => index;
+
+        public string Code => code;
+
+        public StoredKeys Keys => keys;
+
+        public WitnessIndex Witness => witness;
 
         /// <summary>Counts the reasons to read the history. The start of this silo is the first.</summary>
         public int Notices => Volatile.Read(ref _notices);
 
-        /// <summary>The count before the last comparison that has left no other code.</summary>
+        /// <summary>The count before the last read that has found no other code.</summary>
         public int Settled { get; set; }
-
-        /// <summary>The same for one that has found only silos of 0.6.0, and too many states.</summary>
-        public int Exempted { get; set; }
 
         public bool IsSettled => Settled == Notices;
 
-        public bool IsExempt => Exempted == Notices;
+        /// <summary>True at the start, since a silo that was killed during its own start may have left one.</summary>
+        public bool MayHaveWitness { get; set; } = true;
 
         /// <summary>The comparison that has begun last, or that waits for the running one.</summary>
-        public Task<string?> Last { get; set; } = Task.FromResult<string?>(null);
+        public Task<Compared> Last { get; set; } = Task.FromResult(Compared.Same);
 
         public bool IsWaiting { get; set; }
-
-        public bool IsTooLarge { get; set; }
 
         public void Notice() => Interlocked.Increment(ref _notices);
     }

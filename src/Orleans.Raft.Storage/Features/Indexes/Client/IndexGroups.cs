@@ -71,7 +71,7 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
         CancellationToken cancellationToken
     ) => IndexPage.Decode(group.Id, await group.ProposeAsync(command.Encode(), cancellationToken));
 
-    /// <summary>Deletes an index in one group. The answer has it if somebody has defined it again.</summary>
+    /// <summary>Deletes an index in one group. The answer has it if a builder has defined it again.</summary>
     public static async Task<IndexPage> DropAsync(
         IRaftGroup group,
         StoredIndex index,
@@ -82,6 +82,23 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
         while (page.Index is { Stage: IndexStage.Dropping })
         {
             page = await ProposeAsync(group, new(IndexCommandKind.Clear, index.Id), cancellationToken);
+        }
+
+        return page;
+    }
+
+    /// <summary>Deletes some of a group's indexes, and returns the definitions from before.</summary>
+    public static async Task<IndexPage> DropAllAsync(
+        IRaftGroup group,
+        Func<StoredIndex, bool> isUnwanted,
+        CancellationToken cancellationToken,
+        RaftReadOptions options = RaftReadOptions.Linearizable
+    )
+    {
+        var page = await ReadAsync(group, new(IndexReadKind.Definitions), cancellationToken, options);
+        foreach (var index in page.Indexes.Where(isUnwanted))
+        {
+            await DropAsync(group, index, cancellationToken);
         }
 
         return page;

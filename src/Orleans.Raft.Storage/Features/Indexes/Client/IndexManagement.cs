@@ -112,9 +112,8 @@ internal sealed class IndexManagement(
 
         foreach (var index in stored.Where(index => local is null || index.Id == local.Id))
         {
-            var rebuild = new IndexCommand(IndexCommandKind.Rebuild, index.Id);
             var answers = await groups.AskAllAsync(
-                group => IndexGroups.ProposeAsync(group, rebuild, cancellationToken),
+                group => RebuildAsync(group, index, cancellationToken),
                 cancellationToken
             );
             answers.ForEach(answer => needsBuilder(answer.Group.Id));
@@ -154,12 +153,25 @@ internal sealed class IndexManagement(
                 + "declaration from all silos, and then drop the index."
         );
 
+    // The builder may have other selectors, and no witness learns of the index keys that it sends.
+    private static async Task<IndexPage> RebuildAsync(
+        IRaftGroup group,
+        StoredIndex index,
+        CancellationToken cancellationToken
+    )
+    {
+        var page = await IndexGroups.ProposeAsync(group, new(IndexCommandKind.Rebuild, index.Id), cancellationToken);
+        await IndexGroups.DropAllAsync(group, other => other.IsWitnessOf(index), cancellationToken);
+        return page;
+    }
+
     private static async Task<IndexPage> DropAsync(
         IRaftGroup group,
         StoredIndex index,
         CancellationToken cancellationToken
     )
     {
+        await IndexGroups.DropAllAsync(group, other => other.IsWitnessOf(index), cancellationToken);
         var page = await IndexGroups.DropAsync(group, index, cancellationToken);
         return page.Index is null ? page : throw StillDeclared(index.Name, index.Version, "Another silo");
     }

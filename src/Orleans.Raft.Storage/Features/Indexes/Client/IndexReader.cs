@@ -29,8 +29,11 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     /// <summary>Is told how queries end; null where there is no cluster.</summary>
     public IndexMonitor? Monitor { get; init; }
 
-    /// <summary>Fails a query if other selectors may have filled its index; null where there is no cluster.</summary>
-    public Func<LocalIndex, CancellationToken, ValueTask>? CheckSelectors { get; init; }
+    /// <summary>
+    /// Fails a query if other selectors may have filled its index, or says why it has to wait. Null where there is no
+    /// cluster.
+    /// </summary>
+    public Func<LocalIndex, CancellationToken, ValueTask<string?>>? CheckSelectors { get; init; }
 
     /// <inheritdoc cref="IndexScan.Silos"/>
     public BatchedPageReader? Silos { get; init; }
@@ -267,7 +270,6 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         await groups.Gate.PassAsync(cancellationToken);
         if (indexes.Find(query.Index, query.Version) is { } local)
         {
-            await (CheckSelectors?.Invoke(local, cancellationToken) ?? default);
             return (local.Stored, local);
         }
 
@@ -296,6 +298,9 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             && DeclaredStates.KindOf(grainClass, name, groups.Provider) is StateKind.Transactional
         );
 
+    private ValueTask<string?> CheckSelectorsAsync(LocalIndex? local, CancellationToken cancellationToken) =>
+        local is null ? default : CheckSelectors?.Invoke(local, cancellationToken) ?? default;
+
     private async Task<T> WhenReadyAsync<T>(
         StoredIndex index,
         LocalIndex? local,
@@ -322,6 +327,8 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         var deadline = (Deadline?)null;
         for (var pauses = 0; ; pauses++)
         {
+            // Even an attempt that can't count tells the builder of the work that it finds.
+            var uncompared = await CheckSelectorsAsync(local, cancellationToken);
             string reason;
             try
             {
@@ -335,7 +342,11 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                 );
 
                 // Other selectors, or a restore, may have begun during the query.
-                await (local is null ? default : CheckSelectors?.Invoke(local, cancellationToken) ?? default);
+                if ((uncompared ?? await CheckSelectorsAsync(local, cancellationToken)) is { } why)
+                {
+                    throw new IndexIncompleteException(why);
+                }
+
                 metadataStore?.RequireOpen();
                 _waits.TryRemove(index.Id, out _);
                 Monitor?.OnDone(index);

@@ -39,6 +39,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     /// <summary>The first byte of the shape of a unique index.</summary>
     public const byte UniqueShape = 2;
 
+    private const string WitnessPrefix = "witness:";
     private const byte Format = 1;
     private const byte FormatWithProgress = 2;
     private const byte WriteTimeFlag = 1;
@@ -86,6 +87,12 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     /// Null unless the group guards it as unique (docs/safety/unique.md#guard). The object never changes.
     /// </summary>
     public UniqueProgress? Unique { get; init; }
+
+    /// <summary>Whether it only lists the states that were written (docs/safety/indexes.md#selectors).</summary>
+    public bool IsWitness => Name.StartsWith(WitnessPrefix, StringComparison.Ordinal);
+
+    /// <summary>The name of its witnesses, which also have its version.</summary>
+    public string WitnessName => WitnessPrefix + Name;
 
     /// <summary>Whether writes change its entries.</summary>
     public bool IsMaintained => Stage is IndexStage.Building or IndexStage.Ready;
@@ -171,6 +178,8 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
         && Version > other.Version
         && Stage is not IndexStage.Dropping
         && States.AsSpan().SequenceEqual(other.States);
+
+    public bool IsWitnessOf(StoredIndex other) => Name == other.WitnessName && Version == other.Version;
 
     /// <summary>Whether a record belongs to its states.</summary>
     public bool Covers(ReadOnlySpan<byte> recordKey) => recordKey.StartsWith(States);
