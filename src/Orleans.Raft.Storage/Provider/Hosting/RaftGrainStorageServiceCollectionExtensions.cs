@@ -153,7 +153,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
             services.AddSingleton<IConfigureGrainContextProvider>(new MigrationVeto());
             services.AddSingleton<IConfigureGrainContextProvider, EventLogs>();
             services.RelyOnOrleans("Event sourcing", EventLogInternals.FindDifferences, EventLogInternals.Loss);
-            services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(new FailedWriteFilter()));
+            var filter = new FailedWriteFilter(new RefusalFilter());
+            services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(filter));
             services.AddSingleton<BackingStorageStartGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
                 provider.GetRequiredService<BackingStorageStartGate>()

@@ -7,7 +7,10 @@ namespace Orleans.Raft.Storage.Provider;
 /// Shows <see cref="FailedChanges"/> where each call of a grain begins and ends, and which call's code is running. A timer's
 /// tick is a call too. This is the outermost filter, so that a write of another filter belongs to the call.
 /// </summary>
-internal sealed class FailedWriteFilter : IIncomingGrainCallFilter
+/// <param name="next">
+/// Is not registered by itself, because each registered filter adds an async method to every call of the silo.
+/// </param>
+internal sealed class FailedWriteFilter(IIncomingGrainCallFilter next) : IIncomingGrainCallFilter
 {
     private static readonly AsyncLocal<object?> Flow = new();
 
@@ -22,7 +25,7 @@ internal sealed class FailedWriteFilter : IIncomingGrainCallFilter
             ? context.Invoke()
             : InvokeAsync(context);
 
-    private static async Task InvokeAsync(IIncomingGrainCallContext context)
+    private async Task InvokeAsync(IIncomingGrainCallContext context)
     {
         var call = Flow.Value =
             context.Request.GetInterfaceType() == typeof(IAsyncEnumerableGrainExtension)
@@ -34,7 +37,7 @@ internal sealed class FailedWriteFilter : IIncomingGrainCallFilter
         var continues = false;
         try
         {
-            await context.Invoke();
+            await next.Invoke(context);
             continues =
                 call is Enumeration
                 && context.Response is { Exception: null, Result: ValueTuple<EnumerationResult, object> step }

@@ -24,7 +24,6 @@ internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITra
         }
 
         services.AddSingleton<ITransactionSettler, TransactionSettler>();
-        services.AddSingleton<IIncomingGrainCallFilter>(new RefusalFilter());
         services.AddSingleton<RecentRefusals>().AddSummarizedLog<RecentRefusals>(["GrainType"]);
         services.AddSummarizedLog<GrainPeers>(["GrainType"]);
         services.AddSummarizedLog<TransactionSweeper>([]);
