@@ -30,6 +30,9 @@ internal sealed class FailedChanges(IGrainContext activation)
     private readonly LinkedList<object> _running = [];
     private Dictionary<object, Failure>? _failures;
 
+    /// <summary>Whether a write has failed, and has not been repeated with success.</summary>
+    public bool HasFailures => _failures is not null;
+
     /// <summary>Those of an activation.</summary>
     public static FailedChanges Of(IGrainContext activation)
     {

@@ -27,9 +27,11 @@ internal sealed class FailedWriteGuard(IGrainContextAccessor contexts, ProviderO
         return writes;
     }
 
-    /// <summary>Waits for a read that the current code has begun.</summary>
+    /// <summary>Waits for a read that the current code has begun. Only one that follows a failure lifts its refusal.</summary>
     public Task WatchReadAsync(GrainId grain, object state, Task read) =>
-        ActivationOf(grain)?.GetComponent<FailedChanges>() is { } changes ? ReadAsync(changes, state, read) : read;
+        ActivationOf(grain)?.GetComponent<FailedChanges>() is { HasFailures: true } changes
+            ? ReadAsync(changes, state, read)
+            : read;
 
     /// <summary>Runs a write or clear.</summary>
     public Task StoreAsync<T>(RaftStateId id, IGrainState<T> state, Func<Task> store) =>
