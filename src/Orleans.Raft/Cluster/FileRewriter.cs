@@ -77,7 +77,7 @@ internal sealed class FileRewriter(RaftSiloSettings settings, SiloSettings share
             await Task.WhenAll(
                 some.Select(group =>
                     groups.TryFind(group, out var runtime) && runtime.Replica is { } replica
-                        ? runtime.Client.ReadOnAsync(default, replica.Id, cancellationToken)
+                        ? runtime.Client.ReadOnAsync(default, replica.Id, veto: null, cancellationToken)
                         : Task.FromException(new InvalidOperationException($"Its replica of {group} does not run."))
                 )
             );

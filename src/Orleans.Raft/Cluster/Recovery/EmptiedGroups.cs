@@ -15,6 +15,9 @@ internal static class EmptiedGroups
 {
     private static readonly AsyncLocal<bool> IsRestore = new();
 
+    /// <summary>Whether the current code may use emptied groups.</summary>
+    public static bool IsInRestore => IsRestore.Value;
+
     /// <summary>The emptied groups, in order.</summary>
     public static RaftGroupId[] Of(Catalog catalog) =>
         [
@@ -34,12 +37,9 @@ internal static class EmptiedGroups
     /// <summary>Lets the calling async method, and all that it calls, use emptied groups.</summary>
     public static void EnterRestore() => IsRestore.Value = true;
 
-    /// <summary>Whether a request of the current code must be refused.</summary>
-    public static bool Refuses(Catalog? catalog, RaftGroupId group) =>
-        catalog is not null
-        && catalog.Placements.TryGetValue(group, out var placement)
-        && placement.IsEmptied
-        && !IsRestore.Value;
+    /// <summary>Whether a group is emptied.</summary>
+    public static bool Contains(Catalog? catalog, RaftGroupId group) =>
+        catalog is not null && catalog.Placements.TryGetValue(group, out var placement) && placement.IsEmptied;
 
     /// <summary>The text by which an operator lets an emptied group serve without a restore.</summary>
     public static string ConfirmationOf(RaftGroupId group) => $"give up the data of {group}";

@@ -153,7 +153,7 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
     private static async Task<bool> ProbeAsync(OwnReplica own)
     {
         var answer = await own
-            .Group.Client.ReadOnAsync(ReadOnlyMemory<byte>.Empty, ReplicaId.None, CancellationToken.None)
+            .Group.Client.ReadOnAsync(ReadOnlyMemory<byte>.Empty, ReplicaId.None, veto: null, CancellationToken.None)
             .ConfigureAwait(false);
         return answer.By == own.Replica.Id && own.Group.Replica == own.Replica;
     }

@@ -14,10 +14,23 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     /// <inheritdoc/>
     public RaftGroupId Id { get; } = id;
 
-    private bool IsEmptied => EmptiedGroups.Refuses(raft.Opened.Catalog.Current, Id);
+    private bool IsEmptied => EmptiedGroups.Contains(raft.Opened.Catalog.Current, Id);
+
+    private bool IsRefused => IsEmptied && !EmptiedGroups.IsInRestore;
 
     // Null unless a request can be sent at once.
-    private GroupRuntime? Serving => _runtime is { IsReplaced: false } runtime && !IsEmptied ? runtime : null;
+    private GroupRuntime? Serving => _runtime is { IsReplaced: false } runtime && !IsRefused ? runtime : null;
+
+    // A request that was waiting for a leader goes to the recovered group. Its answer is checked where it arrives,
+    // because an async method around each request would cost a task on the grain's scheduler.
+    private Func<Exception?>? WriteVeto =>
+        EmptiedGroups.IsInRestore
+            ? null
+            : field ??= () =>
+                IsEmptied ? new OutcomeUnknownException(DescribeEmptied("A restore may replace this write.")) : null;
+
+    private Func<Exception?>? ReadVeto =>
+        EmptiedGroups.IsInRestore ? null : field ??= () => IsEmptied ? Refusal() : null;
 
     /// <inheritdoc/>
     public ValueTask<ReadOnlyMemory<byte>> ProposeAsync(
@@ -45,10 +58,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
             ? new(ProposeObservedAsync(command, heldBytes, cancellationToken))
             : new(
                 Serving is { } runtime
-                    ? CheckAsync(
-                        runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, cancellationToken),
-                        isWrite: true
-                    )
+                    ? runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, WriteVeto, cancellationToken)
                     : FindAndProposeAsync(command, heldBytes, cancellationToken)
             );
 
@@ -59,7 +69,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         CancellationToken cancellationToken
     ) =>
         Serving is { } runtime && options != RaftReadOptions.Local && !RaftActivities.IsObserved
-            ? new(CheckAsync(runtime.Client.ReadAsync(query, cancellationToken)))
+            ? new(runtime.Client.ReadAsync(query, isElsewhere: false, ReadVeto, cancellationToken))
             : FindAndReadAsync(query, options, cancellationToken);
 
     private async ValueTask<ReadOnlyMemory<byte>> FindAndReadAsync(
@@ -94,7 +104,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         }
 
         var activity = RaftActivities.Start("read", Id);
-        var operation = CheckAsync(runtime.Client.ReadAsync(query, cancellationToken));
+        var operation = runtime.Client.ReadAsync(query, isElsewhere: false, ReadVeto, cancellationToken);
         return await (activity is null ? operation : RaftActivities.UntilAsync(activity, operation));
     }
 
@@ -109,10 +119,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     )
     {
         var runtime = await FindServingAsync(cancellationToken);
-        return await CheckAsync(
-            runtime.Client.ProposeAsync(command, skipsLine: true, cancellationToken),
-            isWrite: true
-        );
+        return await runtime.Client.ProposeAsync(command, skipsLine: true, heldBytes: 0, WriteVeto, cancellationToken);
     }
 
     /// <summary>Answers a query on any replica but this silo's own.</summary>
@@ -122,7 +129,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     )
     {
         var runtime = await FindServingAsync(cancellationToken);
-        return await CheckAsync(runtime.Client.ReadAsync(query, isElsewhere: true, cancellationToken));
+        return await runtime.Client.ReadAsync(query, isElsewhere: true, ReadVeto, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -133,7 +140,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     )
     {
         var runtime = await FindServingAsync(cancellationToken);
-        return await CheckAsync(runtime.Client.ReadOnAsync(query, replica, cancellationToken));
+        return await runtime.Client.ReadOnAsync(query, replica, ReadVeto, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -181,17 +188,10 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     private async ValueTask<GroupRuntime> FindServingAsync(CancellationToken cancellationToken)
     {
         var runtime = await FindAsync(cancellationToken);
-        return IsEmptied ? throw new RaftUnavailableException(DescribeEmptied("Nothing was done.")) : runtime;
+        return IsRefused ? throw Refusal() : runtime;
     }
 
-    // A request that was waiting for a leader goes to the recovered group.
-    private async Task<T> CheckAsync<T>(Task<T> request, bool isWrite = false)
-    {
-        var answer = await request;
-        return !IsEmptied ? answer
-            : isWrite ? throw new OutcomeUnknownException(DescribeEmptied("A restore may replace this write."))
-            : throw new RaftUnavailableException(DescribeEmptied("Nothing was done."));
-    }
+    private RaftUnavailableException Refusal() => new(DescribeEmptied("Nothing was done."));
 
     private string DescribeEmptied(string outcome) =>
         $"{Id} has lost its data, and serves nothing until that is restored. {outcome} {Remedies.GroupEmptied($"{Id}")}";
@@ -226,10 +226,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     )
     {
         var runtime = await FindServingAsync(cancellationToken);
-        return await CheckAsync(
-            runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, cancellationToken),
-            isWrite: true
-        );
+        return await runtime.Client.ProposeAsync(command, skipsLine: false, heldBytes, WriteVeto, cancellationToken);
     }
 }
 

@@ -10,7 +10,7 @@ internal sealed partial class GroupClient
 {
     /// <summary>Answers a query from a state that holds every write acknowledged before the call.</summary>
     public Task<ReadOnlyMemory<byte>> ReadAsync(ReadOnlyMemory<byte> query, CancellationToken cancellationToken) =>
-        ReadAsync(query, isElsewhere: false, cancellationToken);
+        ReadAsync(query, isElsewhere: false, veto: null, cancellationToken);
 
     /// <summary>
     /// Answers a query; with <paramref name="isElsewhere"/> not on this silo's replica, which lacks rows that others
@@ -19,10 +19,11 @@ internal sealed partial class GroupClient
     public Task<ReadOnlyMemory<byte>> ReadAsync(
         ReadOnlyMemory<byte> query,
         bool isElsewhere,
+        Func<Exception?>? veto,
         CancellationToken cancellationToken
     )
     {
-        var read = new OpenRead(query, _clock.Now);
+        var read = new OpenRead(query, _clock.Now) { Veto = veto };
         if (isElsewhere)
         {
             read.Lost.Add(_routes.Local);
@@ -42,10 +43,16 @@ internal sealed partial class GroupClient
     public async Task<ReplicaAnswer> ReadOnAsync(
         ReadOnlyMemory<byte> query,
         ReplicaId replica,
+        Func<Exception?>? veto,
         CancellationToken cancellationToken
     )
     {
-        var read = new OpenRead(query, _clock.Now) { Only = replica, SkipsLine = true };
+        var read = new OpenRead(query, _clock.Now)
+        {
+            Only = replica,
+            SkipsLine = true,
+            Veto = veto,
+        };
         var answer = await AnswerAsync(read, cancellationToken);
         return new ReplicaAnswer(read.By, answer);
     }
@@ -161,7 +168,7 @@ internal sealed partial class GroupClient
                     Tasks.AnswerBytes += (answer.Length - Tasks.AnswerBytes) / 8;
                     _own.AnswerAt = by == _routes.Local ? _clock.Now : _own.AnswerAt;
                     read.By = by;
-                    read.Answer.TrySetResult(answer);
+                    read.Complete(answer);
                     break;
                 case RefusalKind.Failed when !read.IsDiverted && read.To == by:
                     Refuse_Locked(

@@ -107,19 +107,28 @@ internal sealed partial class GroupClient : IGroupClientPort
         ReadOnlyMemory<byte> command,
         bool skipsLine,
         CancellationToken cancellationToken
-    ) => ProposeAsync(command, skipsLine, heldBytes: 0, cancellationToken);
+    ) => ProposeAsync(command, skipsLine, heldBytes: 0, veto: null, cancellationToken);
 
-    /// <summary>The same, for a caller that <see cref="QueuedRequest.HeldBytes">holds more</see> while it waits.</summary>
+    /// <summary>
+    /// The same, for a caller that <see cref="QueuedRequest.HeldBytes">holds more</see> while it waits, or has a
+    /// <see cref="QueuedRequest.Veto"/>.
+    /// </summary>
     public Task<ReadOnlyMemory<byte>> ProposeAsync(
         ReadOnlyMemory<byte> command,
         bool skipsLine,
         long heldBytes,
+        Func<Exception?>? veto,
         CancellationToken cancellationToken
     )
     {
         cancellationToken.ThrowIfCancellationRequested();
         RefuseIfTooLarge(command);
-        var pending = new PendingCommand(command, _clock.Now) { SkipsLine = skipsLine, HeldBytes = heldBytes };
+        var pending = new PendingCommand(command, _clock.Now)
+        {
+            SkipsLine = skipsLine,
+            HeldBytes = heldBytes,
+            Veto = veto,
+        };
         var caller = FindCaller();
         lock (_gate)
         {
@@ -223,7 +232,7 @@ internal sealed partial class GroupClient : IGroupClientPort
                 _done.Writes++;
                 _settings.Calls?.OnDone(_group, isWrite: true);
                 Tasks.CommandLine.OnAnswer(_clock.Now);
-                command.Answer.TrySetResult(answer);
+                command.Complete(answer);
                 while (Tasks.ByDeadline.TryPeek(out var oldest) && oldest.IsFinished)
                 {
                     // Dequeued now, not by the next tick: the payload would survive a garbage collection.

@@ -6,6 +6,11 @@ internal abstract class QueuedRequest(int bytes, TimeSpan cameAt)
     public TaskCompletionSource<ReadOnlyMemory<byte>> Answer { get; } =
         new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    /// <summary>
+    /// May return an error in place of the answer. It runs under the client's lock, and must not block or throw.
+    /// </summary>
+    public Func<Exception?>? Veto { get; init; }
+
     /// <summary>The time of its call.</summary>
     public TimeSpan CameAt { get; } = cameAt;
 
@@ -35,4 +40,8 @@ internal abstract class QueuedRequest(int bytes, TimeSpan cameAt)
 
     /// <summary>Its place in the line; null unless it waits there.</summary>
     public LinkedListNode<QueuedRequest>? Place { get; set; }
+
+    /// <summary>Gives its caller the group's answer.</summary>
+    public void Complete(ReadOnlyMemory<byte> answer) =>
+        _ = Veto?.Invoke() is { } error ? Answer.TrySetException(error) : Answer.TrySetResult(answer);
 }

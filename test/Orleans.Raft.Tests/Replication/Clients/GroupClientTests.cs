@@ -278,7 +278,7 @@ public sealed class GroupClientTests
         // The first answer names the leader. Pages stay with the own replica.
         TimeOf(_client.ReadAsync(default, default));
         TimeOf(_client.ReadAsync(default, default));
-        TimeOf(_client.ReadOnAsync(default, ReplicaId.None, default));
+        TimeOf(_client.ReadOnAsync(default, ReplicaId.None, veto: null, default));
         _replicas.Dead = 1;
         TimeOf(_client.ReadAsync(default, default));
 

@@ -262,7 +262,7 @@ public sealed class OverloadTests : IGroupRoutes
         var admitted = 0;
         for (; admitted < 1000 && _client.Reject(RequestKind.Write) is null; admitted++)
         {
-            _ = _client.ProposeAsync(Payload, skipsLine: false, held, cancellation.Token);
+            _ = _client.ProposeAsync(Payload, skipsLine: false, held, veto: null, cancellation.Token);
         }
 
         Assert.InRange(admitted, least, most);
@@ -276,9 +276,9 @@ public sealed class OverloadTests : IGroupRoutes
         _admission.Count(64, 0, lines: 64, heldBytes: 1L << 30);
         Assert.Throws<RaftBusyException>(() =>
         {
-            _ = _client.ProposeAsync(Payload, skipsLine: false, 16 << 20, default);
+            _ = _client.ProposeAsync(Payload, skipsLine: false, 16 << 20, veto: null, default);
         });
-        Assert.False(_client.ProposeAsync(Payload, skipsLine: false, 1 << 20, default).IsCompleted);
+        Assert.False(_client.ProposeAsync(Payload, skipsLine: false, 1 << 20, veto: null, default).IsCompleted);
     }
 
     [Fact]

@@ -259,7 +259,9 @@ public sealed class LagTests
 
             return true;
         };
-        _ = _cluster.Silos[_heldUp].Client.ReadOnAsync(default, new ReplicaId(_cluster.Leader!.Value), default);
+        _ = _cluster
+            .Silos[_heldUp]
+            .Client.ReadOnAsync(default, new ReplicaId(_cluster.Leader!.Value), veto: null, default);
         _cluster.Settle();
         Assert.Equal(1, _queries);
         return (read, answers);

@@ -416,11 +416,15 @@ public sealed class ReplicaTests
         Assert.Equal(
             MiniCluster.MaxAnswerBytes + 1,
             cluster
-                .Finish(cluster.Silos[1].Client.ReadOnAsync(large, new ReplicaId(1), CancellationToken.None))
+                .Finish(
+                    cluster.Silos[1].Client.ReadOnAsync(large, new ReplicaId(1), veto: null, CancellationToken.None)
+                )
                 .Answer.Length
         );
         var exception = Assert.Throws<RaftException>(() =>
-            cluster.Finish(cluster.Silos[1].Client.ReadOnAsync(large, new ReplicaId(2), CancellationToken.None))
+            cluster.Finish(
+                cluster.Silos[1].Client.ReadOnAsync(large, new ReplicaId(2), veto: null, CancellationToken.None)
+            )
         );
         Assert.Contains("MaxMessageBodySize", exception.Message, StringComparison.Ordinal);
     }
