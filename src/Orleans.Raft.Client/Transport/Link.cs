@@ -32,6 +32,7 @@ internal sealed partial class Link(
     private Task _running = Task.CompletedTask;
     private string? _nextAddress;
     private long? _acceptedAt;
+    private int _reconnects;
 
     // Written by the dialing task, and by DisposeAsync after that task has ended; read from any thread.
     private volatile TaskCompletionSource<ClientConnection> _connecting = NewAttempt();
@@ -106,9 +107,10 @@ internal sealed partial class Link(
     /// <summary>Dials at once unless the link is connected.</summary>
     public void DialNow() => _dialNow.TrySetResult();
 
-    /// <summary>Ends the current connection, and dials again at once.</summary>
+    /// <summary>Ends the current connection, also one that is in its handshake, and dials again at once.</summary>
     public void Reconnect()
     {
+        Interlocked.Increment(ref _reconnects);
         DialNow();
         Current?.Close();
     }
@@ -320,6 +322,7 @@ internal sealed partial class Link(
         const string Hint =
             $" Whatever answers there does not speak as a clustering voter does. {Handshake.PortHint} If the "
             + "voters have ServerTls, this process needs ClientTls.";
+        var reconnects = Volatile.Read(ref _reconnects);
         var (frames, peer) = await Within(TransportLimits.HandshakeTime, Hint)
             .RunAsync(token => ShakeHandsAsync(secured?.Stream ?? coded ?? network, remote, plan, token))
             .ConfigureAwait(false);
@@ -331,6 +334,11 @@ internal sealed partial class Link(
         _connecting.TrySetResult(connection);
         _startLogs.End();
         LogConnected(peer.ToString(), address == $"{remote}" ? address : $"{address} ({remote})");
+        if (Volatile.Read(ref _reconnects) != reconnects)
+        {
+            connection.Close();
+        }
+
         await connection.RunAsync(_stopping.Token).ConfigureAwait(false);
         return true;
     }

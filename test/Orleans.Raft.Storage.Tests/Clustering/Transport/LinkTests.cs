@@ -181,6 +181,34 @@ public sealed class LinkTests(ITestOutputHelper output) : IDisposable
         Assert.Equal(2, attempts);
     }
 
+    [Fact]
+    public async Task A_connection_is_made_anew_if_the_identity_changes_during_its_handshake()
+    {
+        await using var server = new StubHandler(_log);
+        var attempts = 0;
+        Action change = static () => { };
+        var handshake = new Handshake("test", "secret", () =>
+        {
+            change();
+            return new PeerIdentity("s2", Guid.Empty, 0, Guid.Empty);
+        });
+        await using var link = new Link(
+            "s1",
+            handshake,
+            _ => ++attempts > 0 ? [$"127.0.0.1:{server.Port}"] : [],
+            null,
+            TimeProvider.System,
+            _log
+        );
+        change = () =>
+        {
+            change = static () => { };
+            link.Reconnect();
+        };
+        link.Start();
+        await Until.TrueAsync(() => attempts == 2 && link.Peer is not null, "the second connection stands");
+    }
+
     /// <summary>Notes waits that are none of the transport's fixed limits: the pauses between attempts.</summary>
     private sealed class NotedTime : TimeProvider
     {
