@@ -587,6 +587,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
                 _settings.StartListening(_listener, VoterSettings.Bind(_settings.BindAddress, own.Address));
                 _address = own.Address;
                 _unreachable = null;
+
+                // Only a handshake tells the address to a spare, which has no table.
+                _voters.Reconnect();
             }
         }
         catch (InvalidOperationException failure)
