@@ -48,6 +48,30 @@ public sealed class WitnessIndexTests : IDisposable
             Assert.Equal(Compared.Same, await CompareAsync(_new));
         });
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_group_that_takes_no_commands_is_still_compared(bool isFull) =>
+        _model.Order.Run(async () =>
+        {
+            await BeginAsync();
+            await _old.FillAsync(20);
+            Break(true);
+            Assert.Equal(Compared.Same, await CompareAsync(_new));
+
+            Break(false);
+            await _old.FillAsync(20);
+            await _old.WriteAsync(19, Differing);
+            Break(true);
+            Assert.Equal(GrainOf(19), (await CompareAsync(_new)).Different);
+
+            void Break(bool isBroken)
+            {
+                _model[0].IsFull = isBroken && isFull;
+                _model[0].LosesOneIn = isBroken ? 1 : 0;
+            }
+        });
+
     [Fact]
     public void The_first_pass_does_not_get_past_a_state_that_differs() =>
         _model.Order.Run(async () =>

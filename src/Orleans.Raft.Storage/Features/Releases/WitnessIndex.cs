@@ -57,6 +57,9 @@ internal sealed class WitnessIndex(LocalIndex index, string code, IndexGroups gr
     private const byte Passing = 0;
     private const byte Passed = 1;
 
+    // A state that stays on the list is only compared again, so no query has to fail if a group takes no commands.
+    private static readonly TimeSpan ResolveLimit = TimeSpan.FromMilliseconds(250);
+
     private static readonly IndexRead Definitions = new(IndexReadKind.Definitions);
 
     // What the shapes of this code's witnesses begin with. The first byte is that of a plain index.
@@ -287,7 +290,9 @@ internal sealed class WitnessIndex(LocalIndex index, string code, IndexGroups gr
             if (agreed is not [])
             {
                 var resolve = new IndexCommand(IndexCommandKind.Resolve, witness.Id) { States = agreed };
-                await IndexGroups.ProposeAsync(group, resolve, cancellationToken);
+                var resolving = IndexGroups.ProposeAsync(group, resolve, cancellationToken);
+                resolving.Ignore();
+                await resolving.CompletesWithinAsync(ResolveLimit, groups.Budget.Time, cancellationToken);
             }
 
             if (states.FindIndex(static one => one.Match is KeyMatch.Different) is >= 0 and var at)

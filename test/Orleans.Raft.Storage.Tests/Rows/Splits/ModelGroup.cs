@@ -28,6 +28,9 @@ internal sealed class ModelGroup(RaftGroupId id, Func<IStoredStateMachine> creat
     /// <summary>One in so many commands has an unknown outcome; 0 for none.</summary>
     public int LosesOneIn { get; set; }
 
+    /// <summary>Whether commands wait for good, as on full disks.</summary>
+    public bool IsFull { get; set; }
+
     /// <summary>The term of the leader's next commands. The second replica does not follow a change.</summary>
     public long Term { get; set; } = 1;
 
@@ -49,6 +52,7 @@ internal sealed class ModelGroup(RaftGroupId id, Func<IStoredStateMachine> creat
         CancellationToken cancellationToken
     )
     {
+        await (IsFull ? new TaskCompletionSource().Task : Task.CompletedTask);
         if (LosesOneIn > 0 && order.Random.Next(LosesOneIn) == 0)
         {
             // The session drops a caller's late command once a later one is applied; nothing drops a driver's.
