@@ -376,6 +376,9 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             return false;
         }
 
+        // While a group is down, each attempt would read all states of the groups before it, and then fail.
+        await Groups.ReadDefinitionsAsync(stopping);
+
         // It does not rely on the witness, which can miss a rebuild that a silo of 0.6.0 has ordered.
         var index = dispute.Index.Stored;
         if (await dispute.Keys.FindDifferentAsync(stopping) is { } grain)
