@@ -41,7 +41,13 @@ public sealed class EmptiedGroupTests
             () => person.RunAsync("group recover"),
             static run => run.Output.Split("EMPTY").Length == 3
         );
+
+        // These reads wait for a leader, and get one that has no states.
+        var waiting = Task.WhenAll(Keys.Select(FindAsync));
         await scene.ExpectAsync("group recover --all --yes");
+        var found = await waiting;
+        Safety.Check(() => Assert.Equal([null, 2], found.Distinct().Order()));
+
         var emptied = await person.FindAsync("group-emptied", "2 groups");
         var refusals = await Task.WhenAll(Keys.Select(key => Record.ExceptionAsync(() => GetAsync("kept", key))));
         var lost = Keys.Where(key => refusals[key] is not null).ToArray();
@@ -73,6 +79,18 @@ public sealed class EmptiedGroupTests
             var state = new GrainState<int>();
             await Storage(name).ReadStateAsync("count", IdOf(key), state);
             return state.State;
+        }
+
+        async Task<int?> FindAsync(int key)
+        {
+            try
+            {
+                return await GetAsync("kept", key);
+            }
+            catch (RaftUnavailableException)
+            {
+                return null;
+            }
         }
 
         async Task SetAsync(string name, int key, int count)
