@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DOTNET_NOLOGO=1
-for project in Orleans.Raft Orleans.Raft.Client Orleans.Raft.Storage Orleans.Raft.Admin Orleans.Raft.Journaling Orleans.Raft.{Testing,Aspire} Orleans.Raft.Migration Orleans.Raft.Backup.{S3,Azure}; do
+for project in Orleans.Raft Orleans.Raft.{Client,Engine,Clustering,Rows,Streams,Storage} Orleans.Raft.Admin Orleans.Raft.Journaling Orleans.Raft.{Testing,Aspire} Orleans.Raft.Migration Orleans.Raft.Backup.{S3,Azure}; do
   baseline=src/$project/PublicAPI.Unshipped.txt
   printf '#nullable enable\n' > "$baseline"
   log=$(mktemp)

@@ -40,9 +40,7 @@ internal static class ClusteringChoice
         services.LastOrDefault(static one => one.ServiceType == typeof(TProvider) && !one.IsKeyedService);
 
     private static bool IsRaft(ServiceDescriptor? provider) =>
-        provider?.ImplementationFactory?.Method.Module.Assembly.GetName().Name
-            is "Orleans.Raft.Storage"
-                or "Orleans.Raft.Client";
+        OwnAssemblies.Contains(provider?.ImplementationFactory?.Method.Module.Assembly);
 }
 
 /// <summary>Stands in for the validator of a Raft clustering that is idle.</summary>

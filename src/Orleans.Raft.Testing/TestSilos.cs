@@ -89,8 +89,7 @@ internal sealed class TestSilos
     /// <summary>The same for a class or an interface.</summary>
     public static bool IsOfApplication(Type? type) =>
         type?.Assembly is { } assembly
-        && assembly != typeof(LocalRaft).Assembly
-        && assembly != typeof(GroupRouter).Assembly
+        && !OwnAssemblies.Contains(assembly)
         && ProductOf(assembly) != ProductOf(typeof(GrainId).Assembly);
 
     /// <summary>Whether a grain of the application declares a state. One that does not may be a fake that lives in memory.</summary>

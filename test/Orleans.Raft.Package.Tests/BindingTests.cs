@@ -12,8 +12,12 @@ public sealed class BindingTests
     [InlineData("Orleans.Raft")]
     [InlineData("Orleans.Raft.Admin")]
     [InlineData("Orleans.Raft.Client")]
+    [InlineData("Orleans.Raft.Clustering")]
+    [InlineData("Orleans.Raft.Engine")]
     [InlineData("Orleans.Raft.Migration")]
+    [InlineData("Orleans.Raft.Rows")]
     [InlineData("Orleans.Raft.Storage")]
+    [InlineData("Orleans.Raft.Streams")]
     [InlineData("Orleans.Raft.Testing")]
     public void The_newest_Orleans_has_each_member_that_a_package_uses_and_accepts_its_classes(string package)
     {

@@ -50,7 +50,8 @@ public sealed partial class PackageTests
         Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
         Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.7.0.snupkg")));
         Assert.Equal("[10.3.1, 11.0.0)", raftNeeds["Microsoft.Orleans.Server"]);
-        Assert.EndsWith(")", storageNeeds["RocksDB"], StringComparison.Ordinal);
+        var (_, engineNeeds) = Read(workshop, "Orleans.Raft.Engine.0.7.0.nupkg");
+        Assert.EndsWith(")", engineNeeds["RocksDB"], StringComparison.Ordinal);
 
         Assert.Equal(
             ["Google.Protobuf", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Orleans.Server"],
@@ -60,12 +61,9 @@ public sealed partial class PackageTests
         Assert.Equal(
             [
                 "Microsoft.Orleans.EventSourcing",
-                "Microsoft.Orleans.Reminders",
                 "Microsoft.Orleans.Transactions",
-                "Orleans.Raft",
-                "Orleans.Raft.Client",
-                "RocksDB",
-                "System.IO.Hashing",
+                "Orleans.Raft.Clustering",
+                "Orleans.Raft.Streams",
             ],
             storageNeeds.Keys
         );
@@ -75,8 +73,9 @@ public sealed partial class PackageTests
         string[] ours =
         [
             adminNeeds["Orleans.Raft.Storage"],
-            storageNeeds["Orleans.Raft"],
-            storageNeeds["Orleans.Raft.Client"],
+            storageNeeds["Orleans.Raft.Clustering"],
+            storageNeeds["Orleans.Raft.Streams"],
+            engineNeeds["Orleans.Raft"],
             clientNeeds["Orleans.Raft"],
         ];
         Assert.All(ours, version => Assert.Equal("[0.7.0]", version));

@@ -11,6 +11,10 @@ public sealed class SurfaceTests
     private static readonly Type[] Types =
     [
         .. typeof(RaftOptions).Assembly.GetExportedTypes(),
+        .. typeof(RaftEngineOptions).Assembly.GetExportedTypes(),
+        .. typeof(RaftSingleActivationOptions).Assembly.GetExportedTypes(),
+        .. typeof(IRaftBackups).Assembly.GetExportedTypes(),
+        .. typeof(RaftReminderOptions).Assembly.GetExportedTypes(),
         .. typeof(RaftGrainStorageOptions).Assembly.GetExportedTypes(),
     ];
 

@@ -52,33 +52,34 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         ),
         new(
             "Engine",
-            $"{Storage}/Engine",
+            "Orleans.Raft.Engine",
             $"{Storage}.Engine",
             "Core Abstractions Wire Google.Protobuf Microsoft.Win32.SafeHandles"
         ),
         new(
             "EngineHosting",
-            $"{Storage}/Engine/Hosting",
+            "Orleans.Raft.Engine/Hosting",
             "Orleans.Hosting",
             $"Abstractions Cluster Hosting Engine {Hosts}"
         ),
-        new("Metadata", $"{Storage}/Rows/Metadata", $"{Storage}.Metadata", OnHosting),
-        new("Records", $"{Storage}/Provider/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
+        new("Metadata", "Orleans.Raft.Rows/Metadata", $"{Storage}.Metadata", OnHosting),
+        new("Records", "Orleans.Raft.Rows/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
         new("Internals", $"{Storage}/Internals", "Orleans.Raft", $"Abstractions Hosting Records {Hosts}"),
-        new("Rows", $"{Storage}/Rows", $"{Storage}.Rows", $"{OnHosting} Metadata Records"),
-        new("Backup", $"{Storage}/Features/Backup", $"{Storage}.Backup", $"{OnHosting} Metadata Records Engine Rows"),
-        new("RowHosting", $"{Storage}/Rows/Hosting", $"{Storage}.Rows", $"{OnRows} EngineHosting"),
+        new("Rows", "Orleans.Raft.Rows", $"{Storage}.Rows", $"{OnHosting} Metadata Records"),
+        new("Backup", "Orleans.Raft.Rows/Backup", $"{Storage}.Backup", $"{OnHosting} Metadata Records Engine Rows"),
+        new("RowHosting", "Orleans.Raft.Rows/Hosting", $"{Storage}.Rows", $"{OnRows} EngineHosting"),
+        new("StreamInternals", "Orleans.Raft.Streams/Internals", "Orleans.Raft", $"Abstractions Hosting Records {Hosts}"),
         new(
             "Reminders",
-            $"{Storage}/Features/Reminders",
+            "Orleans.Raft.Streams/Reminders",
             $"{Storage}.Reminders",
-            $"Abstractions Cluster Hosting.Api Metadata Records Internals Backup Rows RowHosting {Hosts}"
+            $"Abstractions Cluster Hosting.Api Metadata Records StreamInternals Backup Rows RowHosting {Hosts}"
         ),
         new(
             "Streams",
-            $"{Storage}/Features/Streams",
+            "Orleans.Raft.Streams",
             $"{Storage}.Streams",
-            $"Abstractions Wire Replication Cluster Hosting Client Metadata Records Internals Backup Rows {Hosts}"
+            $"Abstractions Wire Replication Cluster Hosting Client Metadata Records StreamInternals Backup Rows {Hosts}"
         ),
         new("States", $"{Storage}/Provider/States", $"{Storage}.States", $"{OnHosting} Client Metadata Records Rows"),
         new("Indexes", $"{Storage}/Features/Indexes", $"{Storage}.Indexes", $"{OnRows} States"),
@@ -96,7 +97,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Migration",
             $"{Storage}/Features/Migration",
             $"{Storage}.Migration {Storage}.Provider",
-            $"{OnRows} States Indexes"
+            $"{OnRows} StreamInternals States Indexes"
         ),
         new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Indexes Migration"),
         new("Feed", $"{Storage}/Features/Feed", $"{Storage}.Feed", $"{OnRows} States Migration"),
@@ -114,9 +115,9 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         ),
         new(
             "StreamHosting",
-            $"{Storage}/Features/Streams/Hosting",
+            $"{Storage}/Features/Streams",
             $"{Storage}.Streams",
-            $"{OnRows} RowHosting Streams Outbox Provider"
+            $"{OnRows} RowHosting StreamInternals Streams Outbox Provider"
         ),
         new(
             "Journaling",
@@ -124,18 +125,19 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Journaling",
             $"Abstractions Cluster Hosting.Api Rows RowHosting Google.Protobuf {Hosts}"
         ),
+        new("ClusteringInternals", "Orleans.Raft.Clustering/Internals", "Orleans.Raft", $"Abstractions Hosting {Hosts}"),
         new(
             "Clustering",
-            $"{Storage}/Clustering",
+            "Orleans.Raft.Clustering",
             $"{Storage}.Clustering",
-            "Core Abstractions Wire Replication Cluster Hosting.Api Client Internals EngineHosting "
+            "Core Abstractions Wire Replication Cluster Hosting.Api Client ClusteringInternals EngineHosting "
                 + $"Google.Protobuf {Hosts}"
         ),
         new(
             "SingleActivation",
-            $"{Storage}/Clustering/SingleActivation",
+            "Orleans.Raft.Clustering/SingleActivation",
             $"{Storage}.SingleActivation",
-            $"Core Abstractions Replication Hosting Client Internals Clustering {Hosts}"
+            $"Core Abstractions Replication Hosting Client ClusteringInternals Clustering {Hosts}"
         ),
         new(
             "Setup",
@@ -149,7 +151,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Admin",
             "Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders "
                 + "Streams States Indexes Expiry "
-                + $"Internals Migration Provider Clustering Engine.Api Erasure.Api Feed.Api SingleActivation.Api {Hosts}"
+                + $"StreamInternals Migration Provider Clustering Engine.Api Erasure.Api Feed.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",
@@ -157,7 +159,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Testing",
             "Abstractions Wire Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes "
                 + "Outbox Releases Provider "
-                + $"Internals SingleActivation {Hosts}"
+                + $"StreamInternals SingleActivation {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),
         new(

@@ -11,7 +11,9 @@ namespace Orleans.Raft.Tidy;
 /// </summary>
 internal static class SiloAccess
 {
-    private const string Storage = "src/Orleans.Raft.Storage/";
+    private const string Clustering = "src/Orleans.Raft.Clustering/";
+
+    private static readonly string[] Projects = ["Clustering", "Engine", "Journaling", "Rows", "Storage", "Streams"];
 
     // The full names by the simple ones.
     private static readonly Dictionary<string, string> Parts = File.ReadLines(
@@ -30,10 +32,10 @@ internal static class SiloAccess
 
     private static string? WhyWrong(SourceFile file, IdentifierNameSyntax name)
     {
-        var isFeature = IsIn(Storage) || IsIn("src/Orleans.Raft.Journaling/");
+        var isFeature = Projects.Any(project => IsIn($"src/Orleans.Raft.{project}/"));
         if (name.Identifier.Text == "IBackupHost")
         {
-            return isFeature && !IsIn($"{Storage}Features/Backup/") ? "is no part of backups, and uses" : null;
+            return isFeature && !IsIn("src/Orleans.Raft.Rows/Backup/") ? "is no part of backups, and uses" : null;
         }
 
         if (!Parts.TryGetValue(name.Identifier.Text, out var part))
@@ -43,8 +45,8 @@ internal static class SiloAccess
 
         // Clustering builds a silo of its own from the layer Cluster. It could reach the storage's only through Hosting.
         var isOwn =
-            IsIn($"{Storage}Clustering/")
-            && !IsIn($"{Storage}Clustering/SingleActivation/")
+            IsIn(Clustering)
+            && !IsIn($"{Clustering}SingleActivation/")
             && Layer.IsUnder(part, "Orleans.Raft.Cluster");
         return isFeature && !isOwn ? "uses"
             : IsIn("src/Orleans.Raft/Hosting/Features/") && IsHandedOut(name) ? "hands out"

@@ -172,8 +172,8 @@ public sealed class TidyTests
     [Fact]
     public void No_base_layer_may_use_a_feature()
     {
-        // These two put the features together.
-        string[] assemblers = ["Provider", "RowHosting"];
+        // It puts the features together.
+        string[] assemblers = ["Provider"];
         var isFeature = Layer.All.ToLookup(layer => layer.Folder.Contains("/Features/", StringComparison.Ordinal));
         var above = isFeature[true].Select(layer => layer.Name).Concat(assemblers).ToList();
         Assert.Empty(

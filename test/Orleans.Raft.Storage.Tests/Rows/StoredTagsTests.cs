@@ -18,8 +18,7 @@ public sealed class StoredTagsTests
     [Fact]
     public void No_enum_of_bytes_has_a_value_twice()
     {
-        var enums = new[] { typeof(StoredTags), typeof(RowKey) }
-            .SelectMany(static type => type.Assembly.GetTypes())
+        var enums = Programs.ProductTypes
             .Where(static type => type.IsEnum && type.GetEnumUnderlyingType() == typeof(byte))
             .ToList();
 

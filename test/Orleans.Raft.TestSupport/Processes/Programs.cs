@@ -54,6 +54,14 @@ internal static class Programs
         return start;
     }
 
+    /// <summary>The types of the packages that a silo has.</summary>
+    public static IEnumerable<Type> ProductTypes =>
+        from file in Directory.EnumerateFiles(AppContext.BaseDirectory, "Orleans.Raft*.dll")
+        let assembly = Assembly.Load(Path.GetFileNameWithoutExtension(file))
+        where OwnAssemblies.Contains(assembly)
+        from type in assembly.GetTypes()
+        select type;
+
     private static string In(string folder, string name) =>
         Path.Combine(Repository, folder, name, Metadata("Output"), $"{name}.dll");
 

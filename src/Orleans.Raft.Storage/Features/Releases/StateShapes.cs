@@ -106,8 +106,7 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
         StateComparison.IsOfApplication(type)
         && !type.IsAssignableTo(typeof(Exception))
         && !type.IsAssignableTo(typeof(Serialization.Invocation.IInvokable))
-        && type.Assembly.GetName().Name
-            is not ("Orleans.Raft" or "Orleans.Raft.Storage" or "Orleans.Raft.Client" or "Orleans.Raft.Admin");
+        && !OwnAssemblies.Contains(type.Assembly);
 
     /// <summary>False if an attribute or an option says that a field is transient.</summary>
     public bool IsMeantToBeStored(FieldInfo field) =>

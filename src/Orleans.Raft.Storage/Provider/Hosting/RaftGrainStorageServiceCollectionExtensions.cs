@@ -148,6 +148,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         // What all providers of a silo share.
         if (!services.Any(service => service.ServiceType == typeof(RaftPlacementDirector)))
         {
+            services.AddErrorsOf(typeof(RaftGrainStorage).Assembly);
             services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
             services.AddSingleton<IConfigureGrainContextProvider>(new MigrationVeto());

@@ -8,13 +8,13 @@ public sealed class RaftStateRecord
     private readonly IRecordSerializers? _serializers;
 
     /// <summary>
-    /// Creates a record for <c>ImportAsync</c> of <see cref="IRaftStorageCatalog"/> from the parts of an exported
+    /// Creates a record for <c>ImportAsync</c> of <c>IRaftStorageCatalog</c> from the parts of an exported
     /// record.
     /// </summary>
     /// <param name="grainId">Its <see cref="GrainId"/>. If the id comes from
     /// <see cref="Runtime.GrainId.Parse(string)"/> and the grain type contains a slash, the import recognizes the type
     /// only if a silo has that grain. Save type and key separately, or use <c>BackupAsync</c> of
-    /// <see cref="IRaftStorageCatalog"/>.</param>
+    /// <c>IRaftStorageCatalog</c>.</param>
     /// <param name="stateName">Its <see cref="StateName"/>.</param>
     /// <param name="payload">Its <see cref="Payload"/>. The import assumes the importing provider's serializer, unless
     /// the payload has the form of Orleans' binary serializer.</param>

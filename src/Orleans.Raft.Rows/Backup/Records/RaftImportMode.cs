@@ -10,7 +10,7 @@ public enum RaftImportMode
 
     /// <summary>
     /// Writes only states that never existed; cleared states stay cleared. States cleared with
-    /// <see cref="Configuration.RaftGrainStorageOptions.DeleteStateOnClear"/> leave no record, so they are written
+    /// <c>RaftGrainStorageOptions.DeleteStateOnClear</c> leave no record, so they are written
     /// again. Once a group has purged states of a grain type and state name, the absent ones are not written, and
     /// count as <see cref="RaftImportProgress.Untraced"/>.
     /// </summary>
@@ -25,7 +25,7 @@ public enum RaftImportMode
     /// <summary>
     /// Writes states that are absent, and keeps existing ones. A cleared state stays cleared for as long as the
     /// provider has its record, which is until
-    /// <see cref="Configuration.RaftGrainStorageOptions.ClearedStateRetention"/> has passed. The default of imports.
+    /// <c>RaftGrainStorageOptions.ClearedStateRetention</c> has passed. The default of imports.
     /// </summary>
     AddMissing,
 }

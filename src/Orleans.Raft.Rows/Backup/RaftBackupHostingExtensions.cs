@@ -68,6 +68,8 @@ public static class RaftBackupHostingExtensions
             return;
         }
 
+        services.AddErrorsOf(typeof(BackupService).Assembly);
+
         // First, so that what is set in code takes precedence.
         services.Insert(
             0,
