@@ -68,7 +68,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         new("Rows", "Orleans.Raft.Rows", $"{Storage}.Rows", $"{OnHosting} Metadata Records"),
         new("Backup", "Orleans.Raft.Rows/Backup", $"{Storage}.Backup", $"{OnHosting} Metadata Records Engine Rows"),
         new("RowHosting", "Orleans.Raft.Rows/Hosting", $"{Storage}.Rows", $"{OnRows} EngineHosting"),
-        new("StreamInternals", "Orleans.Raft.Streams/Internals", "Orleans.Raft", $"Abstractions Hosting Records {Hosts}"),
+        new(
+            "StreamInternals",
+            "Orleans.Raft.Streams/Internals",
+            "Orleans.Raft",
+            $"Abstractions Hosting Records {Hosts}"
+        ),
         new(
             "Reminders",
             "Orleans.Raft.Streams/Reminders",
@@ -108,16 +113,29 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{OnRows} Engine.Api States Indexes Streams Outbox Migration Unique"
         ),
         new(
+            "Options",
+            $"{Storage}/Provider/Options",
+            "Orleans.Configuration",
+            $"{OnRows} States Indexes Outbox Migration Releases"
+        ),
+        new(
+            "Import",
+            $"{Storage}/Features/Import",
+            $"{Storage}.Import",
+            $"{OnRows} Options States Indexes Unique Outbox Expiry Transactions Migration Releases Erasure"
+        ),
+        new(
             "Provider",
             $"{Storage}/Provider",
             $"{Storage}.Provider",
-            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Migration Releases Erasure Feed"
+            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Migration Releases Erasure Feed "
+                + "Options Import"
         ),
         new(
             "StreamHosting",
             $"{Storage}/Features/Streams",
             $"{Storage}.Streams",
-            $"{OnRows} RowHosting StreamInternals Streams Outbox Provider"
+            $"{OnRows} RowHosting StreamInternals Streams Outbox Options Provider"
         ),
         new(
             "Journaling",
@@ -125,7 +143,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Journaling",
             $"Abstractions Cluster Hosting.Api Rows RowHosting Google.Protobuf {Hosts}"
         ),
-        new("ClusteringInternals", "Orleans.Raft.Clustering/Internals", "Orleans.Raft", $"Abstractions Hosting {Hosts}"),
+        new(
+            "ClusteringInternals",
+            "Orleans.Raft.Clustering/Internals",
+            "Orleans.Raft",
+            $"Abstractions Hosting {Hosts}"
+        ),
         new(
             "Clustering",
             "Orleans.Raft.Clustering",
@@ -143,7 +166,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Setup",
             $"{Storage}/Features/Setup",
             $"{Storage}.Setup",
-            $"Abstractions Hosting Client Reminders Provider Clustering {Hosts}"
+            $"Abstractions Hosting Client Reminders Options Provider Clustering {Hosts}"
         ),
         new(
             "Admin",
@@ -151,14 +174,15 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Admin",
             "Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders "
                 + "Streams States Indexes Expiry "
-                + $"StreamInternals Migration Provider Clustering Engine.Api Erasure.Api Feed.Api SingleActivation.Api {Hosts}"
+                + $"StreamInternals Migration Options Import Provider Clustering "
+                + $"Engine.Api Erasure.Api Feed.Api SingleActivation.Api {Hosts}"
         ),
         new(
             "Testing",
             "Orleans.Raft.Testing",
             "Orleans.Raft.Testing",
             "Abstractions Wire Hosting Client Metadata Records Backup Rows Reminders Streams States Indexes "
-                + "Outbox Releases Provider "
+                + "Outbox Releases Options Provider "
                 + $"StreamInternals SingleActivation {Hosts}"
         ),
         new("Aspire", "Orleans.Raft.Aspire", "Aspire.Hosting Aspire.Hosting.ApplicationModel", "Microsoft.Extensions"),
@@ -166,7 +190,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Listings",
             "Orleans.Raft.Migration",
             "Orleans.Raft.Migration",
-            $"Abstractions Hosting Records Migration Provider {Hosts}"
+            $"Abstractions Hosting Records Migration Options Provider {Hosts}"
         ),
         new("S3", "Orleans.Raft.Backup.S3", "Orleans.Raft.Backup.S3", $"Abstractions Backup {Hosts}"),
         new("Azure", "Orleans.Raft.Backup.Azure", "Orleans.Raft.Backup.Azure", $"Abstractions Backup {Hosts}"),

@@ -45,9 +45,7 @@ internal static class SiloAccess
 
         // Clustering builds a silo of its own from the layer Cluster. It could reach the storage's only through Hosting.
         var isOwn =
-            IsIn(Clustering)
-            && !IsIn($"{Clustering}SingleActivation/")
-            && Layer.IsUnder(part, "Orleans.Raft.Cluster");
+            IsIn(Clustering) && !IsIn($"{Clustering}SingleActivation/") && Layer.IsUnder(part, "Orleans.Raft.Cluster");
         return isFeature && !isOwn ? "uses"
             : IsIn("src/Orleans.Raft/Hosting/Features/") && IsHandedOut(name) ? "hands out"
             : null;

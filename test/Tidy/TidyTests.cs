@@ -172,8 +172,8 @@ public sealed class TidyTests
     [Fact]
     public void No_base_layer_may_use_a_feature()
     {
-        // It puts the features together.
-        string[] assemblers = ["Provider"];
+        // These two put the features together.
+        string[] assemblers = ["Provider", "Options"];
         var isFeature = Layer.All.ToLookup(layer => layer.Folder.Contains("/Features/", StringComparison.Ordinal));
         var above = isFeature[true].Select(layer => layer.Name).Concat(assemblers).ToList();
         Assert.Empty(
@@ -192,7 +192,7 @@ public sealed class TidyTests
         var provider = Layer.All.Single(layer => layer.Name == "Provider");
         var files = provider.Files.Where(file => names.Contains(Path.GetFileNameWithoutExtension(file.Path))).ToList();
         Assert.Equal(names.Length, files.Count);
-        var arrows = $"States {Layer.All.Single(layer => layer.Name == "States").Arrows}";
+        var arrows = $"Options States {Layer.All.Single(layer => layer.Name == "States").Arrows}";
         Allowed.Check(
             "seam",
             "A feature attaches to the provider at one of the ProviderSeams.",

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;

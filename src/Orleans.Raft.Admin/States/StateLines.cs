@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;

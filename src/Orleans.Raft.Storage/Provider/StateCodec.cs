@@ -24,22 +24,6 @@ internal sealed partial class StateCodec(
 {
     private const int LargeStatePercent = 80;
 
-    /// <summary>
-    /// The error of the binary serializer about a class without attributes, with the state and the remedy.
-    /// </summary>
-    public static CodecNotFoundException WithRemedy<T>(
-        CodecNotFoundException exception,
-        string state,
-        string provider
-    ) =>
-        new(
-            $"State {state} can't be stored by provider '{provider}': {exception.Message} Put "
-                + $"[GenerateSerializer] on {typeof(T)} and on the types of its members, and [Id(…)] on the "
-                + "members; or let "
-                + $"the provider write JSON, by {nameof(RaftGrainStorageOptions)}."
-                + $"{nameof(RaftGrainStorageOptions.GrainStorageSerializer)}. Nothing was written."
-        );
-
     /// <summary>The state of a grain that has none stored.</summary>
     public T Create<T>() => activators.GetActivator<T>().Create();
 
@@ -65,7 +49,7 @@ internal sealed partial class StateCodec(
         }
         catch (CodecNotFoundException exception)
         {
-            var explained = WithRemedy<T>(exception, $"{id}", name);
+            var explained = MissingCodec.WithRemedy<T>(exception, $"{id}", name);
             LogUnserializable(explained, name, id.GrainId.Type, id.StateName, id.GrainId);
             throw explained;
         }

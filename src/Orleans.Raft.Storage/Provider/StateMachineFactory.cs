@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using Orleans.Raft.Storage.Feed;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;

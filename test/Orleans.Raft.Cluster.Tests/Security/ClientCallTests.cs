@@ -72,8 +72,10 @@ public sealed class ClientCallTests
     [Fact]
     public void Every_grain_and_grain_service_of_the_packages_filters_its_calls()
     {
-        var targets = Programs.ProductTypes
-            .Where(type => type.IsAssignableTo(typeof(IGrainBase)) || type.IsAssignableTo(typeof(SystemTarget)))
+        var targets = Programs
+            .ProductTypes.Where(type =>
+                type.IsAssignableTo(typeof(IGrainBase)) || type.IsAssignableTo(typeof(SystemTarget))
+            )
             // Clients publish through this one.
             .Where(type => type != typeof(Storage.Streams.StreamGatewayGrain))
             .ToArray();

@@ -18,8 +18,8 @@ public sealed class StoredTagsTests
     [Fact]
     public void No_enum_of_bytes_has_a_value_twice()
     {
-        var enums = Programs.ProductTypes
-            .Where(static type => type.IsEnum && type.GetEnumUnderlyingType() == typeof(byte))
+        var enums = Programs
+            .ProductTypes.Where(static type => type.IsEnum && type.GetEnumUnderlyingType() == typeof(byte))
             .ToList();
 
         Assert.Contains(typeof(RowResult), enums);

@@ -1,4 +1,5 @@
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.States;

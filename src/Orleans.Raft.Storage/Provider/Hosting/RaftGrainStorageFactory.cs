@@ -8,6 +8,7 @@ using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Migration;

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Feed;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;

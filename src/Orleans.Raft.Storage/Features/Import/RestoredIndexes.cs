@@ -1,7 +1,7 @@
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>
 /// Lets a restore write each state together with its entries in the indexes that this silo declares. Otherwise the

@@ -11,7 +11,7 @@ using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Unique;
 using Orleans.Raft.Wire;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>One row of an import. It has a record, unless it was refused before it got one.</summary>
 internal sealed class ImportRow(long number, GrainId grain, string stateName)

@@ -8,7 +8,7 @@ using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>Copies the states of one name and class between a Raft provider and any other grain storage.</summary>
 /// <remarks>
@@ -87,7 +87,7 @@ internal sealed partial class StateCopier(
     /// Copies states out, and clears those in the target that were imported and have been cleared here.
     /// </summary>
     public async Task<RaftImportProgress> ExportAsync<T>(
-        IRaftStorageCatalog source,
+        IAsyncEnumerable<RaftStateRecord> source,
         (IGrainStorage Storage, GrainType GrainType, string StateName) target,
         (IAsyncEnumerable<GrainId> Grains, Func<GrainId, CancellationToken, Task<bool?>> Exists) imported,
         CancellationToken cancellationToken
@@ -95,9 +95,7 @@ internal sealed partial class StateCopier(
     {
         var (storage, type, name) = target;
         var doubt = CheckName(type, name);
-        var records = source
-            .ReadAllAsync(type, keyPrefix: null, RaftReadOptions.Linearizable, cancellationToken)
-            .Where(record => record.StateName == name);
+        var records = source.Where(record => record.StateName == name);
         var written = await ImportRun.RunAsync(records, WriteAsync, progress: null, cancellationToken);
         if (written.Read == 0)
         {
@@ -182,7 +180,7 @@ internal sealed partial class StateCopier(
         }
         catch (CodecNotFoundException exception)
         {
-            throw StateCodec.WithRemedy<T>(exception, id, provider);
+            throw MissingCodec.WithRemedy<T>(exception, id, provider);
         }
         catch (Exception exception)
         {

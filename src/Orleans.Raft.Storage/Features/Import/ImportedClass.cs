@@ -3,7 +3,7 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>
 /// The class that a provider gets for a state. For a transactional or event-sourced state it is one of Orleans, which

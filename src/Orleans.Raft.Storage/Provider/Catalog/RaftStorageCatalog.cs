@@ -4,6 +4,7 @@ using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Feed;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Releases;
@@ -281,7 +282,13 @@ internal sealed class RaftStorageCatalog(
         ArgumentNullException.ThrowIfNull(target);
         ArgumentNullException.ThrowIfNull(imported);
         ArgumentException.ThrowIfNullOrEmpty(stateName);
-        return Foreign.ExportAsync<T>(this, (target, grainType, stateName), (imported, ExistsAsync), cancellationToken);
+        var records = ReadAllAsync(grainType, keyPrefix: null, RaftReadOptions.Linearizable, cancellationToken);
+        return Foreign.ExportAsync<T>(
+            records,
+            (target, grainType, stateName),
+            (imported, ExistsAsync),
+            cancellationToken
+        );
 
         // Null if not even the record of a clear is there.
         async Task<bool?> ExistsAsync(GrainId grain, CancellationToken stopping)

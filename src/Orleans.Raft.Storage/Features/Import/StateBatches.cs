@@ -1,7 +1,7 @@
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>A state of a backup, with the index keys of its index entries.</summary>
 internal readonly record struct RestoredState(RaftStateRecord Record, ReadOnlyMemory<byte> IndexKeys);

@@ -1,7 +1,7 @@
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>What a group has done with one write of a batch.</summary>
 internal enum BatchResult : byte

@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Unique;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>Writes the states of one import according to its mode. An interrupted import can be run again.</summary>
 /// <param name="router">Finds the states' groups.</param>

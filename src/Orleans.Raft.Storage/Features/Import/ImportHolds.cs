@@ -1,6 +1,7 @@
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>The <see cref="PurgeHolds"/> that one run of an import takes and ends.</summary>
 /// <remarks>

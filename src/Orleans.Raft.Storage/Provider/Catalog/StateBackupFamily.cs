@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Releases;

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Import;
 
 /// <summary>An import that has not completed. These records are stored as JSON.</summary>
 /// <param name="Kind">The <see cref="RecordKey.KindOf"/> of its states.</param>
