@@ -188,7 +188,7 @@ public sealed class TidyTests
     [Fact]
     public void The_way_of_a_call_through_the_provider_names_no_feature()
     {
-        string[] names = ["RaftGrainStorage", "StateCodec", "CommandProposer", "InDoubtWrites"];
+        string[] names = ["RaftGrainStorage", "StateCodec", "CommandProposer"];
         var provider = Layer.All.Single(layer => layer.Name == "Provider");
         var files = provider.Files.Where(file => names.Contains(Path.GetFileNameWithoutExtension(file.Path))).ToList();
         Assert.Equal(names.Length, files.Count);

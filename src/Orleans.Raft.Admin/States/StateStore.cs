@@ -154,8 +154,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         RecordKey.TryParse(key, out var grain, out var name);
 
         // An application's wrapper around the provider would not know what to do with bytes.
-        var storage =
-            services.GetRequiredKeyedService<IGrainStorage>(provider) as RaftGrainStorage
+        var storage = IStateOperations.Of(services.GetRequiredKeyedService<IGrainStorage>(provider))
             ?? RaftGrainStorageFactory.Create(services, provider);
         var written = new GrainState<SerializedState>(state) { ETag = replaced?.Version.ToString() };
         await storage.WriteStateAsync(name, grain, written);

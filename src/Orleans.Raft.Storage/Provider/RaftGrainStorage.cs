@@ -25,19 +25,29 @@ internal sealed class RaftGrainStorage(
     InDoubtWrites inDoubt,
     ProviderSeams seams,
     ClusterMetadataStore? restores
-) : IGrainStorage, IStateOperations, IHasSeams
+) : IStateOperations
 {
     /// <inheritdoc/>
     public ProviderSeams Seams => seams;
 
-    /// <summary>Discards the changes of failed writes; null if no grain uses this instance directly.</summary>
-    public FailedWriteGuard? Guard { get; init; }
-
-    /// <summary>The names under which states are stored.</summary>
-    public required StoredNames Names { get; init; }
-
-    /// <summary>The states whose last write or clear has an unknown outcome.</summary>
+    /// <inheritdoc/>
     public InDoubtWrites InDoubt => inDoubt;
+
+    /// <inheritdoc/>
+    public Task WriteStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    )
+    {
+        if (router.RejectEarly(grainId, stateName, isRead: false) is { } rejection)
+        {
+            return rejection;
+        }
+
+        return WriteAsync(new(grainId, stateName), grainState, attachment: null, cancellationToken);
+    }
 
     /// <inheritdoc/>
     public async Task WriteAsync<T>(
@@ -55,8 +65,15 @@ internal sealed class RaftGrainStorage(
 
         var location = await LocateAsync(id, cancellationToken);
         var command = await codec.CommandAsync(id, location, serialized, expectation, cancellationToken);
-        command = await (annotation?.AddToAsync(command, cancellationToken) ?? new(command));
-        await (attachment?.PrepareAsync(command, cancellationToken) ?? default);
+        if (annotation is not null)
+        {
+            command = await annotation.AddToAsync(command, cancellationToken);
+        }
+
+        if (attachment is not null)
+        {
+            await attachment.PrepareAsync(command, cancellationToken);
+        }
 
         var answer = await proposer.ProposeAsync(
             new StateCall<T>(id, location, state, attachment),
@@ -66,6 +83,22 @@ internal sealed class RaftGrainStorage(
         answer.Require(answer is { Result: GrainResult.Written, Record: not null }, id, location);
         state.ETag = answer.Record?.Version.ToString();
         state.RecordExists = true;
+    }
+
+    /// <inheritdoc/>
+    public Task ReadStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    )
+    {
+        if (router.RejectEarly(grainId, stateName, isRead: true) is { } rejection)
+        {
+            return rejection;
+        }
+
+        return ReadAsync(new(grainId, stateName), grainState, staged: null, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -109,6 +142,22 @@ internal sealed class RaftGrainStorage(
     }
 
     /// <inheritdoc/>
+    public Task ClearStateAsync<T>(
+        string stateName,
+        GrainId grainId,
+        IGrainState<T> grainState,
+        CancellationToken cancellationToken
+    )
+    {
+        if (router.RejectEarly(grainId, stateName, isRead: false) is { } rejection)
+        {
+            return rejection;
+        }
+
+        return ClearAsync(new(grainId, stateName), grainState, attachment: null, cancellationToken);
+    }
+
+    /// <inheritdoc/>
     public async Task ClearAsync<T>(
         RaftStateId id,
         IGrainState<T> state,
@@ -132,7 +181,10 @@ internal sealed class RaftGrainStorage(
         var deletes = mayDelete && attachment is not { HasStagedData: true };
         var kind = deletes ? GrainCommandKind.Delete : GrainCommandKind.Clear;
         var command = new GrainCommand(kind, location, OperationIds.Next(), expectation);
-        await (attachment?.PrepareAsync(command, cancellationToken) ?? default);
+        if (attachment is not null)
+        {
+            await attachment.PrepareAsync(command, cancellationToken);
+        }
 
         var answer = await proposer.ProposeAsync(
             new StateCall<T>(id, location, state, attachment),
@@ -149,45 +201,13 @@ internal sealed class RaftGrainStorage(
             await DeleteTombstoneAsync(new StateCall<T>(id, location, state, Attachment: null), cancellationToken);
         }
 
-        state.State = attachment is { KeepsMemory: true } ? state.State : cleared;
-        state.RecordExists = false;
-    }
-
-    /// <inheritdoc/>
-    public Task WriteStateAsync<T>(
-        string stateName,
-        GrainId grainId,
-        IGrainState<T> grainState,
-        CancellationToken cancellationToken
-    ) => GuardStoreAsync(Names.IdOf(grainId, stateName), grainState, isClear: false, cancellationToken);
-
-    /// <inheritdoc/>
-    public Task ReadStateAsync<T>(
-        string stateName,
-        GrainId grainId,
-        IGrainState<T> grainState,
-        CancellationToken cancellationToken
-    )
-    {
-        var id = Names.IdOf(grainId, stateName);
-        if (Guard?.EventWritesOf<T>(grainId) is { } events)
+        if (attachment is not { KeepsMemory: true })
         {
-            return ReadEventsAsync(events, id, grainState, cancellationToken);
+            state.State = cleared;
         }
 
-        var read = router.RejectEarly(grainId, id.StateName, isRead: true)
-            ?? seams.Attachments.TryReadAsync(this, id, grainState, cancellationToken)
-            ?? ReadAsync(id, grainState, staged: null, cancellationToken);
-        return Guard?.WatchReadAsync(grainId, grainState, read) ?? read;
+        state.RecordExists = false;
     }
-
-    /// <inheritdoc/>
-    public Task ClearStateAsync<T>(
-        string stateName,
-        GrainId grainId,
-        IGrainState<T> grainState,
-        CancellationToken cancellationToken
-    ) => GuardStoreAsync(Names.IdOf(grainId, stateName), grainState, isClear: true, cancellationToken);
 
     /// <inheritdoc/>
     public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -200,53 +220,6 @@ internal sealed class RaftGrainStorage(
     /// <inheritdoc/>
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
-
-    private Task GuardStoreAsync<T>(
-        RaftStateId id,
-        IGrainState<T> state,
-        bool isClear,
-        CancellationToken cancellationToken
-    )
-    {
-        return Guard?.EventWritesOf<T>(id.GrainId) is not { } events
-                ? Guard?.StoreAsync(id, state, StoreAsync) ?? StoreAsync()
-            : isClear ? events.ClearAsync(id, StoreWithAsync)
-            : events.WriteAsync(id, state, StoreWithAsync, isInRaft: true);
-
-        Task StoreWithAsync(IAttachment? held) =>
-            held is null ? StoreAsync()
-            : isClear ? ClearAsync(id, state, held, cancellationToken)
-            : WriteAsync(id, state, held, cancellationToken);
-
-        Task StoreAsync() =>
-            seams.Attachments.TryStoreAsync(this, id, state, isClear, cancellationToken)
-            ?? router.RejectEarly(id.GrainId, id.StateName, isRead: false)
-            ?? (
-                isClear
-                    ? ClearAsync(id, state, attachment: null, cancellationToken)
-                    : WriteAsync(id, state, attachment: null, cancellationToken)
-            );
-    }
-
-    // Orleans may read into another object than the one whose write is in doubt.
-    private Task ReadEventsAsync<T>(
-        EventWrites events,
-        RaftStateId id,
-        IGrainState<T> state,
-        CancellationToken cancellationToken
-    ) => events.ReadAsync(state, isInDoubt =>
-        {
-            // Only the first read of an activation may find the state expired.
-            state.ETag = events.HasRead ? WritePrecondition.NoRecord : state.ETag;
-            if (isInDoubt)
-            {
-                inDoubt.Add(state);
-            }
-
-            return router.RejectEarly(id.GrainId, id.StateName, isRead: true)
-                ?? seams.Attachments.TryReadAsync(this, id, state, cancellationToken)
-                ?? ReadAsync(id, state, staged: null, cancellationToken);
-        });
 
     private async ValueTask<StateLocation> LocateAsync(RaftStateId id, CancellationToken cancellationToken)
     {
@@ -262,7 +235,10 @@ internal sealed class RaftGrainStorage(
             var expectation = WritePrecondition.Parse(call.State.ETag);
             var command = new GrainCommand(GrainCommandKind.Delete, call.Location, OperationIds.Next(), expectation);
             var answer = await proposer.ProposeAsync(call, command, cancellationToken);
-            call.State.ETag = answer.Result is GrainResult.Cleared ? null : call.State.ETag;
+            if (answer.Result is GrainResult.Cleared)
+            {
+                call.State.ETag = null;
+            }
         }
         catch (Exception exception) when (exception is OrleansException or OperationCanceledException)
         {

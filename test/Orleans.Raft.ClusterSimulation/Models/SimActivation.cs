@@ -15,7 +15,7 @@ internal sealed class SimActivation : IStorage<Account>, IOutboxState
     public const string StateName = "account";
 
     private readonly GrainId _id;
-    private readonly RaftGrainStorage _storage;
+    private readonly IGrainStorage _storage;
     private readonly IGrainContext _context;
     private readonly StagedEvents _staged;
     private readonly GrainState<Account> _state = new(new Account());
@@ -27,7 +27,7 @@ internal sealed class SimActivation : IStorage<Account>, IOutboxState
     public SimActivation(SimSilo silo, GrainId id, bool isReentrant)
     {
         (Silo, _id, _calls) = (silo, id, new SemaphoreSlim(isReentrant ? 100 : 1));
-        _storage = (RaftGrainStorage)silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage);
+        _storage = silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage);
         _context = StandIn.For<IGrainContext>(
             (method, arguments) =>
                 method.Name switch

@@ -14,14 +14,14 @@ namespace Orleans.Raft.Storage.Tests.Outbox;
 /// </summary>
 internal sealed class ModelGrain : IOutboxState, IStorage
 {
-    private readonly RaftGrainStorage _storage;
+    private readonly IGrainStorage _storage;
     private readonly Contexts _contexts;
     private readonly IGrainContext _context = DispatchProxy.Create<IGrainContext, ModelContext>();
 
     public ModelGrain(IServiceProvider silo, int key)
     {
         (Id, Stream) = (GrainId.Create("list", $"{key}"), StreamId.Create("numbers", $"{key}"));
-        _storage = (RaftGrainStorage)silo.GetRequiredKeyedService<IGrainStorage>("raft");
+        _storage = silo.GetRequiredKeyedService<IGrainStorage>("raft");
         _contexts = (Contexts)silo.GetRequiredService<IGrainContextAccessor>();
         ((ModelContext)_context).Id = Id;
         Staged = OutboxAttachments.OutboxOf(_storage)!.Attach(_context, "s");
@@ -98,7 +98,7 @@ internal sealed class ModelGrain : IOutboxState, IStorage
 
     Task IStorage.ClearStateAsync() => ClearAsync();
 
-    private RaftGrainStorage Storage()
+    private IGrainStorage Storage()
     {
         _contexts.GrainContext = _context;
         return _storage;

@@ -40,7 +40,7 @@ internal sealed class OrderedGrain : IOutboxState, IGrainStorage
 
     private readonly IAsyncStream<string> _stream = DispatchProxy.Create<IAsyncStream<string>, ModelStream>();
     private readonly GrainId _id;
-    private readonly RaftGrainStorage _storage;
+    private readonly IGrainStorage _storage;
     private readonly StagedEvents _staged;
     private readonly GrainOutbox _outbox;
     private readonly StateStorageBridge<List<string>> _bridge;
@@ -53,7 +53,7 @@ internal sealed class OrderedGrain : IOutboxState, IGrainStorage
         (((ModelContext)context).Id, ((ModelContext)context).Services) = (_id, silo);
         ((ModelGrain.Contexts)silo.GetRequiredService<IGrainContextAccessor>()).GrainContext = context;
         SetContext.Invoke(null, [context, null]);
-        _storage = (RaftGrainStorage)silo.GetRequiredKeyedService<IGrainStorage>("raft");
+        _storage = silo.GetRequiredKeyedService<IGrainStorage>("raft");
         _staged = OutboxAttachments.OutboxOf(_storage)!.Attach(context, "s");
         (_staged.FindState, _staged.Interleaves) = (() => this, interleaves);
         _outbox = new GrainOutbox(

@@ -19,7 +19,7 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
     private readonly GrainState<TransactionalStateRecord<T>> _state = new(new());
 
     // Null if the state may be in another storage, as during a move. Then a write serves for everything.
-    private readonly IStateOperations? _direct = storage as IStateOperations;
+    private readonly IStateOperations? _direct = IStateOperations.Of(storage);
 
     public RaftStateId Id => id;
 

@@ -48,7 +48,7 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
             group.Name,
             static (name, services) =>
                 UnsettledIndex.IsLacking(name, services)
-                && services.GetKeyedService<IGrainStorage>(name) is IStateOperations,
+                && IStateOperations.Of(services.GetKeyedService<IGrainStorage>(name)) is not null,
             _services
         );
 

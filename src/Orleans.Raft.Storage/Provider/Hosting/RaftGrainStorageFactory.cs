@@ -55,14 +55,32 @@ internal static class RaftGrainStorageFactory
         );
     }
 
-    /// <summary>Creates the grain storage: the provider, behind its move if it declares one.</summary>
-    public static IGrainStorage CreateForGrains(IServiceProvider services, string name) =>
-        MigrationHost.Find(services, name) is { } host
-            ? new MigratingGrainStorage(Create(services, name), host.Migration)
-            {
-                Guard = GuardOf(services, outbox: null),
-            }
-            : Create(services, name, isGuarded: true);
+    /// <summary>Creates the grain storage: the provider inside its wrappers.</summary>
+    public static IGrainStorage CreateForGrains(IServiceProvider services, string name)
+    {
+        var provider = Create(services, name);
+        IGrainStorage storage;
+        if (MigrationHost.Find(services, name) is { } move)
+        {
+            storage = new MigratingGrainStorage(provider, move.Migration);
+        }
+        else
+        {
+            var router = services.GetRequiredKeyedService<GroupRouter>(name);
+            storage = new OutboxStorage(provider, OutboxAttachments.OutboxOf(provider)!, router);
+        }
+
+        // Only a silo has grains.
+        if (!services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(Silo)))
+        {
+            return storage;
+        }
+
+        var contexts = services.GetRequiredService<IGrainContextAccessor>();
+        var clusterId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId;
+        storage = new EventSourcedStorage(storage, contexts, new StoredNames(services), clusterId);
+        return new GuardedRaftGrainStorage(storage, contexts);
+    }
 
     /// <summary>Creates what the parts of the provider's move share.</summary>
     public static ProviderMigration CreateMigration(IServiceProvider services, string name)
@@ -77,7 +95,7 @@ internal static class RaftGrainStorageFactory
     }
 
     /// <summary>Creates the provider.</summary>
-    public static RaftGrainStorage Create(IServiceProvider services, string name, bool isGuarded = false)
+    public static RaftGrainStorage Create(IServiceProvider services, string name)
     {
         var (options, router, serializers) = PartsOf(services, name);
         var activators = services.GetRequiredService<IActivatorProvider>();
@@ -85,7 +103,7 @@ internal static class RaftGrainStorageFactory
         var meter = services.GetService<IMeterFactory>()?.Create(RaftMetrics.Name);
         var outbox = new ProviderOutbox(name, options, services);
         var seams = new ProviderSeams(
-            new OutboxAttachments(outbox, router),
+            new OutboxAttachments(outbox),
             new IndexAnnotator(services.GetRequiredKeyedService<LocalIndexes>(name), serializers),
             new StatePacker(name, router, services.GetRequiredService<BaseCache>(), meter),
             ExpiryOf(services, name, options),
@@ -101,11 +119,15 @@ internal static class RaftGrainStorageFactory
         var inDoubt = new InDoubtWrites(router);
         var proposer = new CommandProposer(router, inDoubt, seams, logger);
         services.GetKeyedService<ProviderCheck>(name)?.IsCreated = true;
-        return new RaftGrainStorage(options, router, codec, proposer, inDoubt, seams, ClusterMetadataStore.Of(services))
-        {
-            Names = new(services),
-            Guard = isGuarded ? GuardOf(services, outbox) : null,
-        };
+        return new RaftGrainStorage(
+            options,
+            router,
+            codec,
+            proposer,
+            inDoubt,
+            seams,
+            ClusterMetadataStore.Of(services)
+        );
     }
 
     /// <summary>Creates what knows the provider's state classes.</summary>
@@ -196,16 +218,6 @@ internal static class RaftGrainStorageFactory
             services.GetRequiredKeyedService<LocalIndexes>(name),
             services.GetRequiredKeyedService<StateSerializers>(name)
         );
-
-    // Only a silo has grains.
-    private static FailedWriteGuard? GuardOf(IServiceProvider services, ProviderOutbox? outbox) =>
-        services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(Silo))
-            ? new(
-                services.GetRequiredService<IGrainContextAccessor>(),
-                outbox,
-                services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId
-            )
-            : null;
 
     private static StateCopier ForeignOf(IServiceProvider services, string name, RaftGrainStorageOptions options) =>
         new(

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Provider;
 /// The grain storage of a provider that declares a move. It passes each call to the storage that serves, lets it wait
 /// during a switch, and translates the ETags that grains have kept from before (docs/safety/moves.md#move-authority).
 /// </summary>
-internal sealed partial class MigratingGrainStorage(RaftGrainStorage raft, ProviderMigration migration) : IGrainStorage
+internal sealed partial class MigratingGrainStorage(IStateOperations raft, ProviderMigration migration) : IGrainStorage
 {
     // Longer than a switch may take, and shorter than Orleans' response timeout.
     private static readonly TimeSpan PauseLimit = TimeSpan.FromSeconds(20);
@@ -23,9 +23,6 @@ internal sealed partial class MigratingGrainStorage(RaftGrainStorage raft, Provi
         Write,
         Clear,
     }
-
-    /// <summary>Discards the changes of failed writes; null where there are no grains.</summary>
-    public FailedWriteGuard? Guard { get; init; }
 
     // A provider whose groups do not exist yet has no states.
     private bool MayHideStates => !migration.IsKnownEmpty && migration.State.Epoch == 0 && migration.Family is not null;
@@ -48,26 +45,7 @@ internal sealed partial class MigratingGrainStorage(RaftGrainStorage raft, Provi
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    )
-    {
-        var call = new Call<T>(Operation.Read, raft.Names.IdOf(grainId, stateName), grainState);
-        if (Guard?.EventWritesOf<T>(grainId) is { } events)
-        {
-            return events.ReadAsync(grainState, async isInDoubt =>
-            {
-                // After another write, the one in doubt can no longer be applied, in either storage.
-                await RunAsync(call, cancellationToken);
-                await (
-                    isInDoubt
-                        ? RunAsync(call with { Operation = Operation.Write }, cancellationToken)
-                        : Task.CompletedTask
-                );
-            });
-        }
-
-        var read = RunAsync(call, cancellationToken);
-        return Guard?.WatchReadAsync(grainId, grainState, read) ?? read;
-    }
+    ) => RunAsync(new Call<T>(Operation.Read, new(grainId, stateName), grainState), cancellationToken);
 
     /// <inheritdoc/>
     public Task WriteStateAsync<T>(
@@ -75,7 +53,7 @@ internal sealed partial class MigratingGrainStorage(RaftGrainStorage raft, Provi
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => StoreAsync(new Call<T>(Operation.Write, raft.Names.IdOf(grainId, stateName), grainState), cancellationToken);
+    ) => RunAsync(new Call<T>(Operation.Write, new(grainId, stateName), grainState), cancellationToken);
 
     /// <inheritdoc/>
     public Task ClearStateAsync<T>(
@@ -83,7 +61,7 @@ internal sealed partial class MigratingGrainStorage(RaftGrainStorage raft, Provi
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    ) => StoreAsync(new Call<T>(Operation.Clear, raft.Names.IdOf(grainId, stateName), grainState), cancellationToken);
+    ) => RunAsync(new Call<T>(Operation.Clear, new(grainId, stateName), grainState), cancellationToken);
 
     private static Task PassAsync<T>(
         IGrainStorage storage,
@@ -98,12 +76,6 @@ internal sealed partial class MigratingGrainStorage(RaftGrainStorage raft, Provi
             Operation.Clear => storage.ClearStateAsync(call.Id.StateName, call.Id.GrainId, state, cancellationToken),
         };
 
-    private Task StoreAsync<T>(Call<T> call, CancellationToken cancellationToken) =>
-        call.Operation is Operation.Write && Guard?.EventWritesOf<T>(call.Id.GrainId) is { } events
-            ? events.WriteAsync(call.Id, call.State, _ => RunAsync(call, cancellationToken), isInRaft: false)
-            : Guard?.StoreAsync(call.Id, call.State, () => RunAsync(call, cancellationToken))
-                ?? RunAsync(call, cancellationToken);
-
     private async Task RunAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
         if (call.Operation is Operation.Read && migration.Traces.OnRead<T>(call.Id))
@@ -112,7 +84,11 @@ internal sealed partial class MigratingGrainStorage(RaftGrainStorage raft, Provi
             return;
         }
 
-        call = call.Operation is Operation.Write ? call with { Snapshot = TakeSnapshot(call) } : call;
+        if (call.Operation is Operation.Write)
+        {
+            call = call with { Snapshot = TakeSnapshot(call) };
+        }
+
         RequireWhole(call);
         var deadline = Deadline.After(PauseLimit, migration.Time);
         for (var pauses = 0; !await TryAsync(call, cancellationToken); pauses++)

@@ -1,61 +1,14 @@
-using Orleans.Storage;
-
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// Supplies <b>attachments</b>: data that goes into the same command as a write or clear, and so is stored if and only if
-/// that is. An activation can stage attachments for its next write. The source then runs that state's calls itself,
-/// because it must see each of them begin and end.
+/// that is. An activation can stage attachments for its next write. A <see cref="StorageWrapper"/> then
+/// passes them to the provider, because it must see each call begin and end.
 /// </summary>
 internal interface IAttachmentSource
 {
-    /// <summary>Runs a read through <paramref name="provider"/>; null if the activation stages nothing for the state.</summary>
-    Task? TryReadAsync<T>(
-        IStateOperations provider,
-        RaftStateId id,
-        IGrainState<T> state,
-        CancellationToken cancellationToken
-    );
-
-    /// <summary>The same for a write or clear.</summary>
-    Task? TryStoreAsync<T>(
-        IStateOperations provider,
-        RaftStateId id,
-        IGrainState<T> state,
-        bool isClear,
-        CancellationToken cancellationToken
-    );
-
     /// <summary>The attachment of a write or clear for which nothing is staged; null if it has none.</summary>
     IAttachment? Begin(RaftStateId id);
-}
-
-/// <summary>The provider's three operations, as an <see cref="IAttachmentSource"/> calls them.</summary>
-internal interface IStateOperations
-{
-    /// <summary>Reads a state, and returns its record.</summary>
-    Task<GrainRecord?> ReadAsync<T>(
-        RaftStateId id,
-        IGrainState<T> state,
-        IStagedAttachments? staged,
-        CancellationToken cancellationToken
-    );
-
-    /// <summary>Writes a state. Without an attachment, it asks the source for one.</summary>
-    Task WriteAsync<T>(
-        RaftStateId id,
-        IGrainState<T> state,
-        IAttachment? attachment,
-        CancellationToken cancellationToken
-    );
-
-    /// <summary>Clears a state. Without an attachment, it asks the source for one.</summary>
-    Task ClearAsync<T>(
-        RaftStateId id,
-        IGrainState<T> state,
-        IAttachment? attachment,
-        CancellationToken cancellationToken
-    );
 }
 
 /// <summary>What one write or clear has attached.</summary>

@@ -24,10 +24,3 @@ internal sealed record ProviderSeams(
     /// <summary>Obtains what a write needs from other groups. Unique indexes attach here.</summary>
     public IWriteCoordinator? Coordinator { get; init; }
 }
-
-/// <summary>A grain storage that is a Raft provider, or passes its calls on to one.</summary>
-internal interface IHasSeams
-{
-    /// <summary>Null if features can't attach through this storage.</summary>
-    ProviderSeams? Seams { get; }
-}

@@ -1,8 +1,7 @@
 using System.Runtime.CompilerServices;
-using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// Recovers from a write or clear that is <b>in doubt</b>: it was proposed, and no result came. It may have been applied,
