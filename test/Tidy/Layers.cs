@@ -97,6 +97,12 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{Storage}.Transactions",
             $"{OnRows} States Indexes Outbox"
         ),
+        new(
+            "EventSourcing",
+            $"{Storage}/Features/EventSourcing",
+            $"{Storage}.EventSourcing",
+            $"{OnRows} States Outbox"
+        ),
         // Other storages have stored the full name of MoveMarker.
         new(
             "Migration",
@@ -129,7 +135,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{Storage}/Provider",
             $"{Storage}.Provider",
             $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Migration Releases Erasure Feed "
-                + "Options Import"
+                + "Options Import EventSourcing"
         ),
         new(
             "StreamHosting",

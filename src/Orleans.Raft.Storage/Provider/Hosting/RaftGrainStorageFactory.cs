@@ -7,6 +7,7 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Erasure;
+using Orleans.Raft.Storage.EventSourcing;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Indexes;

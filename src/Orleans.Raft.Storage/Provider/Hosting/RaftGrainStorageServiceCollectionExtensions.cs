@@ -10,6 +10,7 @@ using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Erasure;
+using Orleans.Raft.Storage.EventSourcing;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;

@@ -4,7 +4,7 @@ using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.EventSourcing;
 
 /// <summary>
 /// Lets Orleans' event sourcing learn whether one activation's failed write was stored

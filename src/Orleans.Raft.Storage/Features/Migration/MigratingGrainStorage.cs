@@ -1,9 +1,8 @@
 using Microsoft.Extensions.Logging;
-using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Migration;
 
 /// <summary>
 /// The grain storage of a provider that declares a move. It passes each call to the storage that serves, lets it wait

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Transactions;
 
 /// <summary>
 /// Lets System.Text.Json read who takes part in a transaction. Orleans' struct for that has no setters, so it would be

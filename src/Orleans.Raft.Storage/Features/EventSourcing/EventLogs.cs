@@ -6,7 +6,7 @@ using Orleans.Metadata;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.EventSourcing;
 
 /// <summary>
 /// Gives an <see cref="EventLog{TView, TEvent}"/> to each event-sourced grain whose storage is a Raft provider.

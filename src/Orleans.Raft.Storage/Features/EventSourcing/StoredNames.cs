@@ -1,8 +1,9 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.States;
+namespace Orleans.Raft.Storage.EventSourcing;
 
 /// <summary>Gives the state of an event-sourced grain the name of its <see cref="RaftStoredNameAttribute"/>.</summary>
 internal sealed class StoredNames(IServiceProvider services)

@@ -2,7 +2,7 @@ using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.EventSourcing;
 
 /// <summary>
 /// Runs the calls of an event-sourced grain through its activation's <see cref="EventWrites"/>, and gives its state the

@@ -2,7 +2,7 @@ using System.Runtime.ExceptionServices;
 using Orleans.EventSourcing;
 using Orleans.Raft.Storage.Outbox;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.EventSourcing;
 
 /// <summary>What the provider tells the <see cref="EventLog{TView, TEvent}"/> of an activation.</summary>
 internal interface IEventLog
