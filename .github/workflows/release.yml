@@ -1,4 +1,4 @@
-# Publishes the packages and the chart when a tag such as v0.6.0 is pushed. CONTRIBUTING.md has the setup. It has never been run.
+# Publishes the packages and the chart when a tag such as v0.8.0 is pushed. CONTRIBUTING.md has the setup. It has never been run.
 name: Release
 
 on:

@@ -170,7 +170,7 @@ public sealed class ClientPackageTests
 
     private static EnumerationOptions Everywhere => new() { RecurseSubdirectories = true };
 
-    private static string Package(string name, string version = "0.7.0") =>
+    private static string Package(string name, string version = "0.8.0") =>
         $"""<PackageReference Include="{name}" Version="{version}" />""";
 
     private static string OrleansPackage(string name) => Package($"Microsoft.Orleans.{name}", Workshop.OrleansVersion);

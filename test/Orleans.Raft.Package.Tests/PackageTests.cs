@@ -40,15 +40,15 @@ public sealed partial class PackageTests
         using var workshop = new Workshop();
         await workshop.RunAsync(BuiltAlready + "dotnet pack src/Orleans.Raft.Admin -o ~/made", Workshop.Repository);
 
-        var (raft, raftNeeds) = Read(workshop, "Orleans.Raft.0.7.0.nupkg");
-        var (client, clientNeeds) = Read(workshop, "Orleans.Raft.Client.0.7.0.nupkg");
-        var (storage, storageNeeds) = Read(workshop, "Orleans.Raft.Storage.0.7.0.nupkg");
+        var (raft, raftNeeds) = Read(workshop, "Orleans.Raft.0.8.0.nupkg");
+        var (client, clientNeeds) = Read(workshop, "Orleans.Raft.Client.0.8.0.nupkg");
+        var (storage, storageNeeds) = Read(workshop, "Orleans.Raft.Storage.0.8.0.nupkg");
         string[] papers = ["LICENSE", "README.md", "THIRD-PARTY-NOTICES.txt"];
         Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.xml").ToHashSet(), raft);
         Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.Client.xml").ToHashSet(), client);
         Assert.Contains("ConfigurationSchema.json", client);
         Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
-        Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.7.0.snupkg")));
+        Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.8.0.snupkg")));
         Assert.Equal("[10.3.1, 11.0.0)", raftNeeds["Microsoft.Orleans.Server"]);
         var (_, engineNeeds) = Read(workshop, "Orleans.Raft.Engine.0.7.0.nupkg");
         Assert.EndsWith(")", engineNeeds["RocksDB"], StringComparison.Ordinal);
@@ -67,7 +67,7 @@ public sealed partial class PackageTests
             ],
             storageNeeds.Keys
         );
-        var (admin, adminNeeds) = Read(workshop, "Orleans.Raft.Admin.0.7.0.nupkg");
+        var (admin, adminNeeds) = Read(workshop, "Orleans.Raft.Admin.0.8.0.nupkg");
         Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.Admin.xml").ToHashSet(), admin);
         Assert.Equal(["Orleans.Raft.Storage"], adminNeeds.Keys);
         string[] ours =
@@ -78,7 +78,7 @@ public sealed partial class PackageTests
             engineNeeds["Orleans.Raft"],
             clientNeeds["Orleans.Raft"],
         ];
-        Assert.All(ours, version => Assert.Equal("[0.7.0]", version));
+        Assert.All(ours, version => Assert.Equal("[0.8.0]", version));
     }
 
     [Theory]
@@ -93,10 +93,10 @@ public sealed partial class PackageTests
         using var workshop = new Workshop();
         var name = $"Orleans.Raft.Backup.{store}";
         await workshop.RunAsync(BuiltAlready + $"dotnet pack src/{name} -o ~/made", Workshop.Repository);
-        var (files, needs) = Read(workshop, $"{name}.0.7.0.nupkg");
+        var (files, needs) = Read(workshop, $"{name}.0.8.0.nupkg");
         Assert.Superset(new HashSet<string> { "LICENSE", "README.md", $"lib/net11.0/{name}.xml" }, files);
         Assert.Equal([.. sdk.Split(' '), "Orleans.Raft.Storage"], needs.Keys);
-        Assert.Equal("[0.7.0]", needs["Orleans.Raft.Storage"]);
+        Assert.Equal("[0.8.0]", needs["Orleans.Raft.Storage"]);
     }
 
     [Fact]
@@ -105,7 +105,7 @@ public sealed partial class PackageTests
     {
         using var workshop = new Workshop();
         await workshop.RunAsync(BuiltAlready + "dotnet pack src/Orleans.Raft.Tool -o ~/made", Workshop.Repository);
-        var (files, needs) = Read(workshop, "Orleans.Raft.Tool.0.7.0.nupkg");
+        var (files, needs) = Read(workshop, "Orleans.Raft.Tool.0.8.0.nupkg");
         Assert.Superset(new HashSet<string> { "LICENSE", "README.md", "THIRD-PARTY-NOTICES.txt" }, files);
         Assert.Empty(needs);
 
@@ -124,7 +124,7 @@ public sealed partial class PackageTests
             """,
             workshop.Home
         );
-        Assert.Contains("\n0.7.0\n", printed, StringComparison.Ordinal);
+        Assert.Contains("\n0.8.0\n", printed, StringComparison.Ordinal);
         Assert.Contains("silo 's1' of service 'shop'", printed, StringComparison.Ordinal);
         Assert.EndsWith("\nclean\n", printed, StringComparison.Ordinal);
     }

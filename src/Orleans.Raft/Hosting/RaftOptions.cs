@@ -332,7 +332,7 @@ public sealed class RaftOptions
     /// Keeps the cluster at the data formats that it has, so that all silos can go back to the previous release of
     /// Orleans.Raft. Set it together with the new release. Features that need a new format wait for
     /// <c>orleans-raft upgrade finish</c>, or <c>IRaftManagementGrain.FinishUpgradeAsync</c>. The option does not keep
-    /// the formats of a release before 0.5.0.
+    /// the formats of a release before 0.7.0.
     /// </summary>
     /// <value>False: the formats change when the last silo has been upgraded.</value>
     public bool HoldUpgrade { get; set; }

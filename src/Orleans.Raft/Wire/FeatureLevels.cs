@@ -79,9 +79,6 @@ internal static class FeatureLevels
     /// </summary>
     public const int Erasures = 17;
 
-    /// <summary>The control group takes <see cref="CatalogStep.RaiseLevel"/>, at any level of its catalog.</summary>
-    public const int RaisedLevels = 17;
-
     /// <summary>The catalog records a pause of the autopilot, and tells a drained silo from a removed one.</summary>
     public const int OperatorHolds = 17;
 
@@ -91,14 +88,14 @@ internal static class FeatureLevels
     /// <summary>The definition of an index says whether its state is transactional.</summary>
     public const int TransactionalIndexes = 17;
 
-    /// <summary>The highest that these binaries know.</summary>
-    public const int Known = SecuredPorts;
+    /// <summary>The highest that these binaries know: that of release 0.8.0.</summary>
+    public const int Known = 18;
 
     /// <summary>
-    /// The lowest level at which these binaries serve: that of releases 0.5.0 and 0.6.0. Formats up to it are written
-    /// without asking (docs/safety/commands.md#floor).
+    /// The lowest level at which these binaries serve: that of release 0.7.0. Formats up to it are written without
+    /// asking (docs/safety/commands.md#floor).
     /// </summary>
-    public const int Floor = 16;
+    public const int Floor = 17;
 
     /// <summary>
     /// What the voters of the membership table announce. No later level concerns their group, so it needs no holding.
@@ -106,8 +103,7 @@ internal static class FeatureLevels
     public const int OfVoters = 12;
 
     /// <summary>The features that wait for <see cref="Known"/>.</summary>
-    public const string AboveFloor =
-        "unique indexes, pausing the autopilot, and closing the silo port and the clustering port to plain connections";
+    public const string AboveFloor = "those that the changelog of 0.8.0 names";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

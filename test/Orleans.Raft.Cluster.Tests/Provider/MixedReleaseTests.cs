@@ -180,48 +180,6 @@ public sealed class MixedReleaseTests : ReleaseScene
         Assert.Equal(31, await PurseOn(0).ReadAsync());
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task An_index_is_compared_as_long_as_a_silo_that_records_no_selector_may_write(bool isRolledBack)
-    {
-        var purses = RaftIndex.For<ClassPurseGrain, PurseClass>("purse");
-        var (cents, euros) = (purses.On("amount", one => one.Cents), purses.On("amount", one => one.Cents / 100));
-        Configure = static silo =>
-            silo.Services.AddSingleton(static services =>
-                RaftSettings.Of(services.GetRequiredService<IOptions<RaftOptions>>().Value, services) with
-                {
-                    FeatureLevel = FeatureLevels.Floor,
-                }
-            );
-        await StartAsync(typeof(UnsampledPurseGrain), [0]);
-        Configure = static silo => silo.AddRaft(static raft => raft.HoldUpgrade = true);
-        await DeployAsync(typeof(UnsampledPurseGrain));
-        await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(cents));
-        await Until.AsyncTrue(() => CountAsync(1, cents), static _ => true);
-        await FillAsync(1);
-
-        // The second silo now looks like one of 0.6.0. After a rollback, that still has its record.
-        string[] recorded = isRolledBack ? ["s1", "s2"] : ["s1"];
-        await new HistoryStore(Silos[0].GetRequiredKeyedService<GroupRouter>(Provider)).ChangeAsync(
-            history => history with { Selectors = null, Releases = [new("plain", [], recorded)] },
-            default
-        );
-        await StartAsync(typeof(ClassPurseGrain), [2], options => options.Indexes.Add(euros));
-        await PayInAsync<PurseClass>(2, key: -1, cents: 0);
-        await PayInAsync<PurseClass>(1, key: -2, cents: 0);
-        Assert.Equal(Many + 2, await CountAsync(2, euros));
-
-        await PayInAsync<PurseClass>(1);
-        await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => CountAsync(2, euros));
-
-        await Silos.StopAsync(1);
-        await StartAsync(typeof(ClassPurseGrain), [1], options => options.Indexes.Add(euros));
-        await Silos[0].GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0).FinishUpgradeAsync();
-        Assert.Equal(Many + 2, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
-        await EndsDisputeAsync();
-    }
-
     [Fact]
     public async Task An_index_answers_no_query_while_two_selectors_differ_on_a_state_and_is_then_built_again()
     {

@@ -3,6 +3,7 @@ using ClusteringSilo;
 using Orleans.Raft.Cluster.Tests.Backups;
 using Orleans.Raft.Cluster.Tests.Clustering;
 using Orleans.Raft.Cluster.Tests.History;
+using Orleans.Raft.Cluster.Tests.Security;
 using Orleans.Raft.Wire;
 using Xunit;
 using Xunit.Abstractions;
@@ -36,7 +37,7 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
             }
 
             Array.ForEach(silos, static silo => silo.Variables["RELEASE_SILO_HOLD"] = "true");
-            Array.ForEach(silos, static silo => silo.Variables["RELEASE_SILO_SECRET"] = "a weak one");
+            Array.ForEach(silos, static silo => silo.Variables["RELEASE_SILO_SECRET"] = Ends.First);
 
             await cluster.RunAsync(stateClients: 1, reminderClients: 1, async () =>
             {
@@ -88,13 +89,13 @@ public sealed class LatestReleaseUpgradeTests(ITestOutputHelper output)
     {
         var old = await Release.Latest.BuildApplicationAsync();
         using var data = new TemporaryDirectory();
-        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "vouchers-0.3.0.zip"), data.Path);
+        await ZipFile.ExtractToDirectoryAsync(Path.Combine(AppContext.BaseDirectory, "vouchers-0.6.0.zip"), data.Path);
         var hold = new Dictionary<string, string> { ["RELEASE_SILO_HOLD"] = "true" };
         await using var rig = new SiloRig(output.WriteLine);
         var silos = Prepare(rig, data.Path, ["s1", "s2", "s3"], "vouchers", hold, old);
         await Task.WhenAll(silos.Select(static silo => silo.StartAsync()));
         await AnswersAsync(silos[0], "vouchers", "a", "15/15/12/3");
-        await AnswersAsync(silos[0], "level", "-", "12");
+        await AnswersAsync(silos[0], "level", "-", "16");
 
         // The first silo goes back, too.
         foreach (var (issued, build) in new[] { (16, SiloPrograms.Application), (17, old) })

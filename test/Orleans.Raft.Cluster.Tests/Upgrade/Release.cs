@@ -12,8 +12,8 @@ internal sealed record Release(string Commit, int FeatureLevel)
     /// <summary>Release 0.2.0, beside which this build does not start.</summary>
     public static Release TooOld { get; } = new("2d4a6584449898de5550de67acc1ca85591e2dfd", FeatureLevel: 8);
 
-    /// <summary>Release 0.6.0, the last whose secret encrypts nothing.</summary>
-    public static Release Latest { get; } = new("b679f127dc20470cb8d89cdc078f3b577f4a0ab3", FeatureLevel: 16);
+    /// <summary>Release 0.7.0, from which a rolling upgrade starts.</summary>
+    public static Release Latest { get; } = new("833b15341112da037e9432e174a552eeec3553cc", FeatureLevel: 17);
 
     /// <summary>
     /// Builds this working copy's <c>test/ReleaseSilo</c> against the release, and returns its path for

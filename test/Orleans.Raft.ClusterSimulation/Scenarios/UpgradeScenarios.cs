@@ -7,8 +7,8 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>Upgrades that the operator holds, and upgrades of clusters below the floor.</summary>
 internal static class UpgradeScenarios
 {
-    // The level of release 0.4.0.
-    private const int Old = FeatureLevels.Drops;
+    // The level of releases 0.5.0 and 0.6.0.
+    private const int Old = 16;
 
     [Scenario(Seeds = 1)]
     public static async Task A_held_upgrade_keeps_the_level_until_it_is_finished(World world)
@@ -39,23 +39,6 @@ internal static class UpgradeScenarios
         await silos.UntilCheckAsync(1, "raft-ready", HealthStatus.Healthy);
         Assert.Equal(FeatureLevels.Known, silos[1].Local.Opened.Catalog.Current!.BindingOf("s2")!.FeatureLevel);
         Assert.Equal("v", await GetAsync(silos.Group(1), "k"));
-    }
-
-    [Scenario(Seeds = 1)]
-    public static async Task At_the_floor_a_drain_works_and_a_pause_of_the_autopilot_is_refused(World world)
-    {
-        using var silos = await StartAsync(world, FeatureLevels.Floor);
-        await UpgradeAsync(silos, 0);
-        await silos.BecomeWholeAsync();
-        var (process, requests) = (silos[0].Process, silos[0].Local.Opened.Requests);
-        var refusal = await Assert.ThrowsAnyAsync<RaftException>(() =>
-            process.CallAsync(() => requests.PauseAsync(TimeSpan.FromHours(1), default))
-        );
-        Assert.Contains("when the upgrade of all silos is finished", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(2, await process.CallAsync(() => requests.DrainAsync("s3", acceptedLoss: 2, default)));
-        await silos.UntilAsync(() =>
-            silos.Cluster.Catalog!.BindingOf("s3") is { IsRetired: true, AwaitsRemoval: false }
-        );
     }
 
     [Scenario(Seeds = 1)]

@@ -34,7 +34,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     // The hash of the code that has filled an index whose entries could not be compared. No silo has it.
     private const string Unknown = "unknown";
 
-    // The hash for silos of 0.6.0, which record none.
+    // Stored histories may have this hash for the silos of 0.6.0, which recorded none.
     private const string Unrecorded = "unrecorded";
 
     private static readonly TimeSpan QueryLimit = TimeSpan.FromSeconds(5);
@@ -55,9 +55,6 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
     private Dictionary<ulong, Dispute> Disputes =>
         LazyInitializer.EnsureInitialized(ref field, () => Codes.ToDictionary(static one => one.Key.Id, DisputeOf));
-
-    // A silo of 0.6.0 may start at any time until the level rises, and tells no other silo.
-    private bool AdmitsUnrecorded => Host.Catalog?.FeatureLevel <= FeatureLevels.Floor;
 
     private IFeatureHost Host => field ??= services.GetRequiredService<IFeatureHost>();
 
@@ -100,11 +97,6 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             }
 
             next.Add(code);
-        }
-
-        if (AdmitsUnrecorded)
-        {
-            next = [.. next.Union(Codes.Keys.Select(static one => $"{one.Id:x16} {Unrecorded}"))];
         }
 
         check.History = next.SequenceEqual(known) ? check.History : check.History with { Selectors = [.. next] };
@@ -177,7 +169,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             null => throw NotReady("Its entries are being compared with the states."),
             { Different: { } grain } => throw NotReady(
                 $"Another release has given grain {grain} other entries. It is built again when all silos run the "
-                    + $"same release{(AdmitsUnrecorded ? ", and the upgrade of Orleans.Raft is finished" : "")}."
+                    + "same release."
             ),
             var found => found.Incomplete,
         };
@@ -259,7 +251,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     // If the index will be disputed, the witness keeps the result. It can't get past a build or a pending state.
     private async Task<GrainId?> VerifyAsync(Dispute dispute, string[] known, CancellationToken cancellationToken)
     {
-        if (!AdmitsUnrecorded && OthersThan(dispute.Code, known) is [])
+        if (OthersThan(dispute.Code, known) is [])
         {
             return await dispute.Keys.FindDifferentAsync(cancellationToken);
         }
@@ -308,7 +300,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     private async Task<Compared> CompareAsync(Dispute dispute)
     {
         var none = CancellationToken.None;
-        if (!AdmitsUnrecorded && await ReadDisputeAsync(dispute, none) is null)
+        if (await ReadDisputeAsync(dispute, none) is null)
         {
             return Compared.Same;
         }
@@ -327,9 +319,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         var notices = Serves(Host.Peers.Members.GetValueOrDefault(Host.Silo)) ? dispute.Notices : 0;
         var history = (await Store.ReadAsync(RaftReadOptions.Linearizable, cancellationToken)).History;
         var known = history.Selectors ?? [];
-
-        // The first upgraded silo answers queries before it has stored any hash.
-        if (OthersThan(dispute.Code, known) is not [] || (AdmitsUnrecorded && !known.Contains(dispute.Code)))
+        if (OthersThan(dispute.Code, known) is not [])
         {
             dispute.MayHaveWitness = true;
             return history;
@@ -341,7 +331,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
     private async Task LookAsync(Dispute dispute, CancellationToken stopping)
     {
-        var isDisputed = !dispute.IsSettled && (AdmitsUnrecorded || await TryEndAsync(dispute, stopping) is false);
+        var isDisputed = !dispute.IsSettled && !await TryEndAsync(dispute, stopping);
         if (isDisputed && await dispute.Witness.HasWorkAsync(stopping))
         {
             await CompareSoonAsync(dispute).WaitAsync(stopping);
@@ -379,7 +369,6 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         // While a group is down, each attempt would read all states of the groups before it, and then fail.
         await Groups.ReadDefinitionsAsync(stopping);
 
-        // It does not rely on the witness, which can miss a rebuild that a silo of 0.6.0 has ordered.
         var index = dispute.Index.Stored;
         if (await dispute.Keys.FindDifferentAsync(stopping) is { } grain)
         {

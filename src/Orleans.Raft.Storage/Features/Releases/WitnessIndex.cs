@@ -23,7 +23,7 @@ internal sealed record Compared(GrainId? Different = null, string? Incomplete = 
 /// <para>
 /// A write that has no index keys for one of the group's indexes makes its state pending in that index. So a second
 /// index on the same states, which no other code declares, lists the states that other code has written since it was
-/// defined. That is a <b>witness</b>. It needs nothing that the replicas of 0.6.0 lack, and is never built.
+/// defined. That is a <b>witness</b>. It is never built.
 /// </para>
 /// <para>
 /// After defining it, a silo compares all states of the group once. From then on, each state either has the index keys

@@ -32,7 +32,7 @@ internal sealed partial class LevelFloor(
 )
 {
     private const string Remedy =
-        "A rolling upgrade starts from release 0.6.0. Stop all silos, upgrade all of them, and start them together";
+        "A rolling upgrade starts from release 0.7.0. Stop all silos, upgrade all of them, and start them together";
 
     // A new cluster has level 0 until all its founders have introduced themselves, which takes them a moment.
     private static readonly TimeSpan IntroductionsTime = TimeSpan.FromSeconds(3);
@@ -45,8 +45,8 @@ internal sealed partial class LevelFloor(
         record.Genesis?.FeatureLevel >= settings.FloorLevel || catalog.FeatureLevel >= settings.FloorLevel;
 
     /// <summary>
-    /// Whether a catalog is raised by <see cref="CatalogStep.FinishUpgrade"/>, which silos of 0.6.0 apply too. That step
-    /// replaces the levels that silos have announced, so a silo introduces itself only after it.
+    /// Whether a catalog is raised by <see cref="CatalogStep.FinishUpgrade"/>. That step replaces the levels that silos
+    /// have announced, so a silo introduces itself only after it.
     /// </summary>
     public static bool TakesFinishUpgrade(Catalog catalog) => catalog.FeatureLevel >= FeatureLevels.Autopilot;
 
@@ -92,7 +92,7 @@ internal sealed partial class LevelFloor(
         }
 
         var silos = await AskAsync();
-        progress.OlderSilos = DescribeOlder(silos) ?? DescribeUnable(current, silos) ?? DescribeSilent(silos);
+        progress.OlderSilos = DescribeOlder(silos) ?? DescribeSilent(silos);
         if (progress.OlderSilos is { } reason)
         {
             if (_logPolicy.HasNews(reason, isLasting: false, settings.Clock.Now, out var isWarning))
@@ -124,14 +124,7 @@ internal sealed partial class LevelFloor(
 
     private string? DescribeOlder(SiloLevel[] silos) =>
         Name(silos.Where(one => one.Known < Math.Min(FeatureLevels.Floor, settings.KnownLevel))) is { } names
-            ? $"a release of Orleans.Raft before 0.5.0 runs on {names}. {Remedy}"
-            : null;
-
-    private string? DescribeUnable(Catalog current, SiloLevel[] silos) =>
-        !TakesFinishUpgrade(current)
-        && Name(silos.Where(one => one.Known < Math.Min(FeatureLevels.RaisedLevels, settings.KnownLevel))) is { } names
-            ? $"the cluster's feature level is only {current.FeatureLevel}, and can't be raised while an earlier release "
-                + $"runs on {names}. Stop all silos, upgrade all of them, and start them together"
+            ? $"a release of Orleans.Raft before 0.7.0 runs on {names}. {Remedy}"
             : null;
 
     // A silo that is only slow may run an old release, which the higher level would stop.

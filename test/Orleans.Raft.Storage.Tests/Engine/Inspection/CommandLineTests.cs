@@ -20,7 +20,7 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("recover --from-survivor -h", "--service SERVICE_ID")]
     [InlineData("silo remove --help", "--successor")]
     [InlineData("help group", "transfer")]
-    [InlineData("--version", "0.7.0")]
+    [InlineData("--version", "0.8.0")]
     public async Task Help_and_version_go_to_the_output_and_are_no_error(string line, string expected)
     {
         var (code, output, errors) = await RunAsync(line.Split(' '));
