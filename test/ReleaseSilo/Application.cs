@@ -35,11 +35,6 @@ internal static class Application
         builder.Services.Configure<ClusterOptions>(static options =>
             (options.ClusterId, options.ServiceId) = ("release", "release")
         );
-        if (builder.Configuration["CLIENT"] is not null)
-        {
-            return builder.UseOrleansClient(client => client.UseRaftClustering(SetClustering)).Build();
-        }
-
         builder.Services.AddHealthChecks().AddRaftClustering();
         builder.UseOrleans(orleans =>
         {
@@ -156,11 +151,6 @@ internal static class Application
 #if HOLDS
             case "finish":
                 return $"{await grains.GetGrain<IRaftManagementGrain>(0).FinishUpgradeAsync()}";
-#endif
-#if PORTS
-            case "close":
-                await grains.GetGrain<IRaftManagementGrain>(0).ClosePortsAsync();
-                return "closed";
 #endif
             case "level":
                 // The public API does not tell the feature level.

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft;
-using Orleans.Storage;
 using Orleans.Streams;
 using Orleans.Streams.Core;
 
@@ -34,22 +33,12 @@ internal static class Vouchers
         .ThenBy(static voucher => new Guid(voucher.Number, 1, 2, new byte[8]))
         .ThenBy(static voucher => voucher.Number % 2 == 0);
 
-    // A silo has the next index only with this setting, by which a test changes its selector.
-    private static readonly int Divisor = NumberOf(Environment.GetEnvironmentVariable("RELEASE_SILO_DIVISOR") ?? "0");
-
-    private static readonly RaftIndex<Voucher> ByNumber = Stored.On("by-number", static one => one.Number / Divisor);
-
     public static void Add(ISiloBuilder orleans) =>
         orleans
             .AddRaftGrainStorage("raft", static options =>
             {
                 options.Indexes.Add(ByOwner);
                 options.Indexes.Add(ByTag);
-                if (Divisor > 0)
-                {
-                    options.Indexes.Add(ByNumber);
-                }
-
                 options.Indexes.Add(Stored.ExpireAfter(TimeSpan.FromDays(36_000)));
                 options.Indexes.Add(
                     RaftIndex
@@ -85,16 +74,6 @@ internal static class Vouchers
                 return (await catalog.Query(ByOwner).Equal(owner).ToPageAsync(3)).NextToken;
             case "indexes":
                 return await VerifyAsync(indexes);
-            case "store":
-                await StoreAsync(services.GetRequiredKeyedService<IGrainStorage>("raft"), owner, NumberOf(text!));
-                return text;
-            case "count":
-                return $"{await catalog.Query(ByNumber).Equal(0).CountAsync()}";
-            case "named":
-                return $"{(await indexes.ListAsync()).Count(one => one.Name == owner)}";
-            case "drop":
-                await indexes.DropAsync(owner, 1);
-                return "dropped";
             case "expiry":
                 var status = await expiry.GetStatusAsync();
                 var counts = status.Expiries.Select(static one => $"{one.StateName}:{one.Overdue}/{one.Total}").Order();
@@ -120,20 +99,6 @@ internal static class Vouchers
         grains.GetGrain<IVoucher>($"{owner}.{number}").IssueAsync(new(owner, number), number % 2 == 1 ? soon : Distant);
 
     private static int NumberOf(string text) => int.Parse(text, CultureInfo.InvariantCulture);
-
-    // Writes on this very silo. The keys are given as "first+count".
-    private static Task StoreAsync(IGrainStorage storage, string keys, int number) =>
-        Parallel.ForEachAsync(
-            Enumerable.Range(NumberOf(keys.Split('+')[0]), NumberOf(keys.Split('+')[1])),
-            new ParallelOptions { MaxDegreeOfParallelism = 64 },
-            async (key, _) =>
-            {
-                var (grain, state) = (GrainId.Create("voucher", $"stored.{key}"), new GrainState<Voucher>());
-                await storage.ReadStateAsync("voucher", grain, state);
-                state.State = new("stored", number);
-                await storage.WriteStateAsync("voucher", grain, state);
-            }
-        );
 
     // The vouchers that a query returns in their place, the offers, the accepted events and the dead letters.
     private static async Task<string> DescribeAsync(IServiceProvider services, string owner)

@@ -24,7 +24,6 @@ public sealed class FindingTests
         "state-store-behind",
         "still-holder",
         "subscribers-lag",
-        "upgrade-unfinished",
     ];
 
     // These alerts read a gauge of their own, which has more details.

@@ -47,10 +47,6 @@ internal sealed class UsageRoutes : IAdminRoutes
                     ReadsPerSecond = Math.Round(one.Reads, 1),
                 }),
             Loads = SiloUsage.Sum(silos.SelectMany(one => one.Loads ?? [])),
-            WithoutLoads = answers
-                .Where(one => one.Value.Loads is null)
-                .Select(one => one.Key)
-                .Order(StringComparer.Ordinal),
             Largest = SiloUsage
                 .SumLargest(silos.SelectMany(one => one.Largest))
                 .Select(one => new { State = Describe(one), one.Bytes }),

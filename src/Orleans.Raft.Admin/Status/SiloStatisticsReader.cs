@@ -13,13 +13,10 @@ namespace Orleans.Raft.Admin;
 /// <param name="DataBytes">Its data directory's size as last measured; null if there is none.</param>
 internal sealed record SiloStatistics(string Version, DateTimeOffset Started, long? DataBytes)
 {
-    /// <summary>Tells a silo of 0.6.0 that all findings are in the survey.</summary>
-    public bool ReportsAll { get; } = true;
-
-    /// <summary>What protects its ports; null from release 0.6.0.</summary>
+    /// <summary>What protects its ports.</summary>
     public PortsReport? Ports { get; init; }
 
-    /// <summary>Its background work in groups; null from release 0.6.0.</summary>
+    /// <summary>Its background work in groups.</summary>
     public WorkStatus[]? Work { get; init; }
 }
 

@@ -214,8 +214,8 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
             ? throw new SocketException((int)SocketError.TryAgain, "It had stopped waiting for TLS.")
             : plan.Secret
                 ?? throw new TransportException(
-                    "The voter has neither a secret nor certificates, or runs 0.6.0, and this process speaks only TLS. "
-                        + "Secure or upgrade the silos that have data first.",
+                    "The voter has neither a secret nor certificates, and this process speaks only TLS. "
+                        + "Secure the silos that have data first.",
                     TransportFailure.Distrust
                 );
 

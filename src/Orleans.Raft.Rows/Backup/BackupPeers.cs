@@ -27,7 +27,7 @@ internal sealed class BackupPeers(BackupContext silo)
 {
     private const int ChunkBytes = 512 * 1024;
 
-    // In a request for a time, say how far to search. Release 0.6.0 needs one of them.
+    // In a request for a time, say how far to search.
     private const string WithTraces = "traces";
     private const string WithThoroughTraces = "thorough-traces";
 

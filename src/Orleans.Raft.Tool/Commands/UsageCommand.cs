@@ -33,12 +33,7 @@ internal sealed class UsageCommand : IRemoteCommand
             Text("reads/s", "readsPerSecond"),
         ];
         var lacksSilos = usage.Items("silent") is not [];
-        Section(
-            "Load by grain type",
-            "loads",
-            [Text("provider"), Text("type"), .. rates],
-            lacksSilos || usage["loads"] is null || usage.Items("withoutLoads") is not []
-        );
+        Section("Load by grain type", "loads", [Text("provider"), Text("type"), .. rates], lacksSilos);
         Section("Busiest states", "busiest", [.. StateColumns, .. rates], lacksSilos);
         Section("Largest states", "largest", [.. StateColumns, Bytes("size", "bytes")]);
         Section(
@@ -82,13 +77,6 @@ internal sealed class UsageCommand : IRemoteCommand
         {
             session.Note(
                 $"The figures leave out silos that did not answer: {string.Join(", ", silent.Select(silo => $"{silo}"))}."
-            );
-        }
-
-        if (usage.Items("withoutLoads") is [_, ..] older)
-        {
-            session.Note(
-                $"The load by grain type leaves out silos of an earlier release: {string.Join(", ", older.Select(silo => $"{silo}"))}."
             );
         }
 

@@ -59,34 +59,12 @@ internal static class FeatureLevels
     public const int Drops = 13;
 
     /// <summary>
-    /// Silos secure their ports with the cluster's secret, so those can stop accepting plain connections.
-    /// </summary>
-    public const int SecuredPorts = 17;
-
-    /// <summary>
     /// The catalog records the groups that continue without their data, and silos refuse their requests.
     /// </summary>
     public const int EmptiedGroups = 17;
 
-    /// <summary>Groups of grain states take batches whose answer says why a state was not written.</summary>
-    public const int ImportBatches = 17;
-
-    /// <summary>Groups of grain states record their changes for the feed that consumers pull.</summary>
-    public const int Feeds = 17;
-
-    /// <summary>
-    /// Silos carry out the erasures in the catalog, queues erase the events of an entry, and journals blank bytes.
-    /// </summary>
-    public const int Erasures = 17;
-
     /// <summary>The catalog records a pause of the autopilot, and tells a drained silo from a removed one.</summary>
     public const int OperatorHolds = 17;
-
-    /// <summary>Groups of grain states keep reservations for unique indexes, and writes have part 132.</summary>
-    public const int UniqueIndexes = 17;
-
-    /// <summary>The definition of an index says whether its state is transactional.</summary>
-    public const int TransactionalIndexes = 17;
 
     /// <summary>The highest that these binaries know: that of release 0.8.0.</summary>
     public const int Known = 18;

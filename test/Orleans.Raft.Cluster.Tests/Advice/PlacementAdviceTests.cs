@@ -57,7 +57,6 @@ public sealed class PlacementAdviceTests
     }
 
     [Fact]
-    [Trait("Remedy", "upgrade-unfinished: silo remove")]
     public async Task An_upgrade_that_waits_for_a_silo_that_is_gone_completes_when_that_silo_is_removed()
     {
         using var data = new TemporaryDirectory();

@@ -206,7 +206,6 @@ public sealed partial class RemedyTests
             "drained",
             "last-resort",
             "copy-irreplaceable",
-            "upgrade-unfinished",
             "directory-damaged",
             "files-gone",
             "group-emptied",

@@ -57,13 +57,12 @@ const renderOrphans = ({ orphans, searched, unsearched }, view) => [
 const idle = silent => silent.length > 0 ? 'No load is known.' : 'No state was read or written in the last seconds.';
 const noStates = uncounted => uncounted > 0 ? 'The states are not known.' : 'There are no states.';
 
-const renderUsage = ({ loads = [], withoutLoads = [], busiest, largest, types, parts, disks, uncounted, silent }, view) => [
+const renderUsage = ({ loads, busiest, largest, types, parts, disks, uncounted, silent }, view) => [
   heading('Usage', 'Which states cause the load, and what takes the space.',
     view.access.canReadStates && h('a.button', { href: href('usage', { orphans: 'all' }) }, 'Search for orphans')),
   h('div', uncounted > 0 && h('p.notice.warn', `The sizes leave out ${count(uncounted, 'group')}, without a leader or still being counted.`),
-    silent.length > 0 && h('p.notice.warn', `The load and the directories leave out ${silent.join(', ')}.`),
-    withoutLoads.length > 0 && h('p.notice.warn', `The load by grain type leaves out silos of an earlier release: ${withoutLoads.join(', ')}.`)),
-  card('Load by grain type', loads.length === 0 ? empty(idle([...silent, ...withoutLoads])) : table(loads, row => `${row.provider} ${row.type}`, [
+    silent.length > 0 && h('p.notice.warn', `The load and the directories leave out ${silent.join(', ')}.`)),
+  card('Load by grain type', loads.length === 0 ? empty(idle(silent)) : table(loads, row => `${row.provider} ${row.type}`, [
     { title: 'Provider', cell: row => visible(row.provider), isMinor: true },
     { title: 'Grain type', cell: row => h('div.key', visible(row.type)) },
     ...rates,

@@ -97,11 +97,9 @@ internal sealed class RaftErasures(IFeatureHost raft, ErasureStore store, Erased
 
     private async Task<Guid> BeginAsync(ErasureTarget target, CancellationToken cancellationToken)
     {
-        if (!await store.ReachesLevelAsync(FeatureLevels.Erasures, cancellationToken))
+        if (!await store.ReachesLevelAsync(FeatureLevels.Floor, cancellationToken))
         {
-            throw new RaftException(
-                "Nothing was erased, because the cluster's upgrade is not finished. Finish it first."
-            );
+            throw new RaftException("Nothing was erased, because the cluster is still starting. Try again.");
         }
 
         store.RequireOpen();

@@ -29,12 +29,6 @@ internal sealed class FeedReader(GroupRouter router, StateRecords records, TimeS
     public async Task<RaftChangePage> ReadAsync(string? cursor, CancellationToken cancellationToken)
     {
         var owners = await router.OwnersAsync(cancellationToken);
-        if (owners.Family.Catalog.FeatureLevel < FeatureLevels.Feeds)
-        {
-            throw new RaftException(
-                "There is no feed of changes until the cluster's upgrade is finished. Finish it first."
-            );
-        }
 
         // The parts that have had their turn go to the end, so that none is starved.
         var due = new Queue<FeedPart>(cursor is null ? FirstParts(owners) : Parse(cursor));

@@ -238,7 +238,7 @@ internal sealed class StateImporter(
         }
 
         // A backing storage takes one call for each state, so batches would only time out before it.
-        if (!run.Options.DryRun && storage.BackingStorageName is null && await TakesBatchesAsync(stopping))
+        if (!run.Options.DryRun && storage.BackingStorageName is null)
         {
             var states = open.ConvertAll(static one => one.State);
             var outcomes = await StateBatches.ImportAsync(parts.Router, ImportOf(run, default), states, turn, stopping);
@@ -329,9 +329,6 @@ internal sealed class StateImporter(
 
     private StateImport ImportOf(Run run, ReadOnlyMemory<byte> indexKeys) =>
         new(parts.Router, Unique, storage.MaxStateSize, run.Options.Mode) { IndexKeys = indexKeys };
-
-    private async ValueTask<bool> TakesBatchesAsync(CancellationToken stopping) =>
-        (await parts.Router.OwnersAsync(stopping)).Family.Catalog.FeatureLevel >= FeatureLevels.ImportBatches;
 
     private Task<ErasedKeys> ErasedKeysAsync(Run run, CancellationToken stopping)
     {

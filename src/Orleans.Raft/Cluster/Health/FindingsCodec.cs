@@ -20,7 +20,6 @@ internal static class FindingsCodec
             || findings.Waiting.Any(one => one.Silo == silo);
         return new()
         {
-            ListsReported = true,
             UnderReplicated = { Encode(findings.UnderReplicated) },
             WithoutMajority = { Encode(findings.WithoutMajority) },
             Voters = findings.Voters,

@@ -207,13 +207,6 @@ internal static class Remedies
     public static Remedy NoHolder() =>
         new("no-holder", "Set RaftOptions.HoldsReplicas to true on one, or run 'orleans-raft silo add SILO'.");
 
-    /// <summary>Silos that are in service have not started with this release.</summary>
-    public static Remedy UpgradeUnfinished() =>
-        new(
-            "upgrade-unfinished",
-            "Finish the upgrade, and run 'orleans-raft silo remove SILO' for silos that are gone for good."
-        );
-
     /// <summary>A silo stops, or is down while no command can replace it.</summary>
     public static Remedy StartAgain(string silo) =>
         new(

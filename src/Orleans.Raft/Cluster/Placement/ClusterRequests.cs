@@ -66,14 +66,6 @@ internal sealed partial class ClusterRequests(
     /// <summary>Lets the autopilot only advise for a time. Zero ends the pause. Returns when it ends.</summary>
     public async Task<DateTimeOffset> PauseAsync(TimeSpan duration, CancellationToken cancellationToken)
     {
-        if ((await control.ReadAsync(cancellationToken)).FeatureLevel < FeatureLevels.OperatorHolds)
-        {
-            throw settings.Errors.Refused(
-                "The autopilot can be paused only when the upgrade of all silos is finished. Until then, set "
-                    + "RaftOptions.Autopilot to Advise on one holder. Nothing was changed."
-            );
-        }
-
         var until = duration > TimeSpan.Zero ? settings.Time.GetUtcNow() + duration : default;
         var what = duration > TimeSpan.Zero ? $"paused the autopilot until {until:u}" : "resumed the autopilot";
         CatalogStep[] steps = [new CatalogStep.Pause(until), Record(new(StepKind.Request, $"an operator has {what}"))];

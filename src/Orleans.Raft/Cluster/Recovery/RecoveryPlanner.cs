@@ -113,8 +113,7 @@ internal static class RecoveryPlanner
             .Where(reports.ContainsKey)
             .ToArray();
         var obstacle = FindObstacle(placement, found, silo => !reports.ContainsKey(silo) && !isGone(silo))
-            ?? WhyNoSurvivor(best, idle)
-            ?? WhyNotEmptied(catalog, group, best!);
+            ?? WhyNoSurvivor(best, idle);
         return obstacle is null
             ? PlanFrom(catalog, placement, best!, idle, reports.ContainsKey)
             : new RecoveryPlan(group, null, $"{group} can't be recovered now: {obstacle}.", []);
@@ -158,12 +157,6 @@ internal static class RecoveryPlanner
             ]
         );
     }
-
-    private static string? WhyNotEmptied(Catalog catalog, RaftGroupId group, SurvivingCopy best) =>
-        EmptiedGroups.IsEmptiedBy(catalog, group, best.Last.Index) && catalog.FeatureLevel < FeatureLevels.EmptiedGroups
-            ? "it would continue empty, and silos of an earlier release would serve empty states. "
-                + Remedies.UpgradeUnfinished().Clause
-            : null;
 
     // A replica that does not run may have the only data that is left, and a recovery would delete it.
     private static string? WhyNoSurvivor(SurvivingCopy? best, string[] idle) =>

@@ -245,9 +245,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
             }
 
             CatalogPlan<bool> Plan(Catalog catalog) =>
-                catalog.FeatureLevel >= FeatureLevels.EmptiedGroups
-                && catalog.IsUnfinished(group)
-                && catalog.PlacementOf(group) is { IsEmptied: false }
+                catalog.IsUnfinished(group) && catalog.PlacementOf(group) is { IsEmptied: false }
                     ? new(true, [new CatalogStep.SetEmptied(group, true)])
                     : new(false);
         }

@@ -265,12 +265,7 @@ internal sealed class ClusterRecovery
             Removed = placement.Removed.Remove(best.Replica),
             NextReplica = Math.Max(placement.NextReplica, numbers.Max().Value + 1),
             RecoveredAt = group == CatalogGroups.MetaId ? 0 : _catalog.Version,
-            IsEmptied =
-                placement.IsEmptied
-                || (
-                    _catalog.FeatureLevel >= FeatureLevels.EmptiedGroups
-                    && EmptiedGroups.IsEmptiedBy(_catalog, group, best.Last.Index)
-                ),
+            IsEmptied = placement.IsEmptied || EmptiedGroups.IsEmptiedBy(_catalog, group, best.Last.Index),
         };
         var refill = RecoveryPlanner.Refill(
             _catalog,

@@ -151,7 +151,7 @@ internal sealed partial class OrleansPorts(PortHandshake handshake, TimeProvider
         catch (Exception failure) when (failure is IOException or AuthenticationException && inner.IsTls is not true)
         {
             throw new AuthenticationException(
-                "The silo does not answer with TLS. It is stopping, has neither a secret nor certificates, or runs 0.6.0.",
+                "The silo does not answer with TLS. It is stopping, or has neither a secret nor certificates.",
                 failure
             );
         }

@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -13,7 +11,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Raises a silo's <see cref="PortState"/> (docs/safety/history.md#closing-ports). For silos, that happens by itself, once
-/// the upgrade is finished and each silo has shown its protection in a handshake. The cluster can't know all its
+/// each silo has shown its protection in a handshake. The cluster can't know all its
 /// clients, so for those it happens on an operator's command.
 /// </summary>
 internal sealed partial class PortCloser(
@@ -128,21 +126,14 @@ internal sealed partial class PortCloser(
         if (services.GetService<LocalRaft>() is not { } raft)
         {
             // A silo without data or voters can't tell a new cluster from an open one whose other silos are down.
-            var isHeld = services.GetRequiredService<IOptions<RaftOptions>>().Value.HoldUpgrade;
-            return _state.Policy.Silos switch
-            {
-                Protection.Plain when isHeld => "HoldUpgrade is set",
-                Protection.Unknown when services.GetService<VoterPort>() is null => "no silo with data has answered",
-                _ => null,
-            };
+            var isUninformed = _state.Policy.Silos is Protection.Unknown && services.GetService<VoterPort>() is null;
+            return isUninformed ? "no silo with data has answered" : null;
         }
 
-        if (
-            raft.Opened.Catalog
-            is not { IsComplete: true, Current: { FeatureLevel: >= FeatureLevels.SecuredPorts } catalog }
-        )
+        // Below the floor, a silo without TLS may still run.
+        if (raft.Opened.Catalog is not { IsComplete: true, Current: { FeatureLevel: >= FeatureLevels.Floor } catalog })
         {
-            return "the upgrade is not finished";
+            return "the cluster is starting";
         }
 
         var absent = catalog

@@ -9,7 +9,7 @@ namespace Orleans.Raft;
 /// <summary>
 /// Secures a connection to any port of a silo with TLS, by the best protection that both ends have: certificates, or else
 /// the <see cref="SecretProof"/>. Afterwards the ends exchange hellos, through which the <see cref="PortState"/> spreads.
-/// With certificates, they agree on that by ALPN, because Orleans' own TLS and silos of 0.6.0 send no hello.
+/// With certificates, they agree on that by ALPN, because Orleans' own TLS sends no hello.
 /// </summary>
 internal sealed class PortHandshake(PortState state, TimeProvider time)
 {

@@ -70,9 +70,7 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
 
     private bool IsRetryDue => _nextRetry is not { HasPassed: false };
 
-    private bool IsTransactional =>
-        index.Declared.Wrapper is { IsTransactional: true }
-        && groups.FeatureLevel >= FeatureLevels.TransactionalIndexes;
+    private bool IsTransactional => index.Declared.Wrapper is { IsTransactional: true };
 
     /// <summary>Looks for work, without waking the group.</summary>
     /// <param name="peek">Reads from a replica, which may lag.</param>

@@ -25,9 +25,6 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
     /// <summary>Null where a test supplies the groups.</summary>
     public IFeatureHost? Host { get; init; }
 
-    /// <inheritdoc cref="IFamilyCatalog.FeatureLevel"/>
-    public int FeatureLevel => catalog.FeatureLevel;
-
     /// <summary>The version of the catalog at the last recovery of one of the groups; 0 if there was none.</summary>
     public long RecoveredAt
     {

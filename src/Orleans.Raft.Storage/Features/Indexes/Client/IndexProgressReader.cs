@@ -74,8 +74,6 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
         )
             ? null
         : parts.Exists(static part => part.Reason is not null) ? "it is not ready"
-        : groups.FeatureLevel < FeatureLevels.UniqueIndexes
-            ? $"it needs feature level {FeatureLevels.UniqueIndexes}. Finish the upgrade of the cluster"
         : parts.Exists(static part => part.Index?.Unique is null) ? "it waits until all running silos declare it"
         : "the values of the stored states are being compared";
 

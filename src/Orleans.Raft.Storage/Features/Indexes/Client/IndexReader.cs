@@ -289,7 +289,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
         };
     }
 
-    // Until an upgrade is finished, only the grain's class tells (docs/safety/transactions.md#prepared-entries).
+    // Without the flag, only the grain's class tells (docs/safety/transactions.md#prepared-entries).
     private bool IsTransactional(StoredIndex index) =>
         index.IsTransactional
         || (

@@ -24,7 +24,7 @@ internal sealed record ClassSample(string Class, uint Serializer, string Wrapper
     public bool IsRolledBack { get; init; }
 
     /// <summary>
-    /// Whether a release has read it rightly, and has recorded a layout in its place. It stays for silos of 0.6.0.
+    /// Whether a release has read it rightly, and has recorded a layout in its place.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsJudged { get; init; }

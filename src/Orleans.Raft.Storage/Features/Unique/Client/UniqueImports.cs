@@ -78,7 +78,7 @@ internal sealed class UniqueImports(UniqueWrites writes, ReservationGroups group
     )
     {
         var places = Enumerable.Range(0, states.Count).Where(at => Covers(states[at].Record)).ToList();
-        if (places.Count == 0 || !writes.IsAvailable)
+        if (places.Count == 0)
         {
             return;
         }

@@ -15,7 +15,7 @@ internal sealed class UniqueLookup(ReservationGroups groups) : IIndexShortcut
         CancellationToken cancellationToken
     )
     {
-        if (groups.Indexes.FeatureLevel < FeatureLevels.UniqueIndexes || UniqueValues.IsExempt(index, value.Span))
+        if (UniqueValues.IsExempt(index, value.Span))
         {
             return [SlotMap.All];
         }

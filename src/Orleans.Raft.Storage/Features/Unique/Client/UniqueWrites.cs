@@ -33,9 +33,6 @@ internal sealed class UniqueWrites(
     private readonly Lock _lock = new();
     private long _lastStamp;
 
-    /// <summary>Whether all silos can apply reservations, as far as this one knows.</summary>
-    public bool IsAvailable => groups.Indexes.FeatureLevel >= FeatureLevels.UniqueIndexes;
-
     /// <summary>The unique indexes on a state.</summary>
     public LocalIndex[] IndexesOf(RaftStateId id) => _byState.GetValueOrDefault((id.GrainId.Type, id.StateName), []);
 
@@ -89,12 +86,6 @@ internal sealed class UniqueWrites(
         CancellationToken cancellationToken
     )
     {
-        // A group that asks for reservations proves the feature level.
-        if (!IsAvailable && await send(command) is { Result: not GrainResult.Unreserved } unguarded)
-        {
-            return unguarded;
-        }
-
         var contest = new Contest(groups, cancellationToken);
         for (var fence = 0L; ; )
         {
