@@ -204,9 +204,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         IStateStore? states = null;
         try
         {
-            await PreviewDirectory
-                .RequireConvertibleAsync(store, settings, node, cancellationToken)
-                .ConfigureAwait(false);
+            PreviewDirectory.RequireConvertible(store, settings);
             states = await stateStores.OpenAsync(directory, store, cancellationToken).ConfigureAwait(false);
             await PreviewTable
                 .ConvertAsync(store, states, settings.Process.Cluster, cancellationToken)

@@ -60,11 +60,6 @@ internal sealed record VoterSettings
     /// <summary>Entries that are kept for voters that are a little behind.</summary>
     public int TailEntries { get; init; } = 100;
 
-    /// <summary>
-    /// How long to listen for silos of the 0.1.0 preview: twice their longest pause between attempts to dial.
-    /// </summary>
-    public TimeSpan EarlierSilosTime { get; init; } = TimeSpan.FromSeconds(3);
-
     /// <summary>The settings of a silo's voter; null if the options don't list the silo, and it has no voter's data.</summary>
     /// <param name="options">Validated options.</param>
     /// <param name="process">Settings of the silo's process.</param>

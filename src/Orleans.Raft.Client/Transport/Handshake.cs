@@ -55,17 +55,13 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     public const string PortHint =
         "Voters needs the port that a voter has for clustering, which is neither its silo port nor its gateway port.";
 
+    private const int Protocol = TransportLimits.Protocol;
     private const int NonceBytes = 32;
     private const byte FromClient = 1;
     private const byte FromServer = 2;
 
     /// <summary>A second secret that the accepting side admits, and then answers with; empty for none.</summary>
     public string AlternateSecret { get; init; } = "";
-
-    /// <summary>
-    /// The protocol version of this end. A voter uses an earlier version only before it converts its data.
-    /// </summary>
-    public int Protocol { get; init; } = TransportLimits.Protocol;
 
     /// <summary>
     /// Runs the handshake as the dialing side. <paramref name="expected"/> is the voter that must answer.
@@ -83,11 +79,6 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         var challenge = await ReadChallengeAsync(stream, cancellationToken).ConfigureAwait(false);
         var protocol = challenge.Protocol.ToCount();
         var theirs = challenge.Nonce.ToByteArray();
-        if (protocol != Protocol && challenge.Converting)
-        {
-            throw new SocketException((int)SocketError.ConnectionRefused, "It is converting its directory.");
-        }
-
         if (protocol != Protocol)
         {
             throw new TransportException(
@@ -144,9 +135,8 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
         var mine = RandomNumberGenerator.GetBytes(NonceBytes);
         var challenge = new Schema.Challenge
         {
-            Protocol = (uint)Protocol,
+            Protocol = Protocol,
             Nonce = ByteString.CopyFrom(mine),
-            Converting = Protocol != TransportLimits.Protocol,
             TakesTls = accepted is not null,
         }.ToByteArray();
         await stream.WriteAsync(challenge, cancellationToken).ConfigureAwait(false);
@@ -316,7 +306,7 @@ internal sealed class Handshake(string cluster, string secret, Func<PeerIdentity
     private byte[] EncodeHello(PeerIdentity me, string expected, byte[] nonce, string refusal = "") =>
         new Schema.Hello
         {
-            Protocol = (uint)Protocol,
+            Protocol = Protocol,
             Cluster = cluster,
             Silo = me.Silo,
             Store = me.Store.ToBytes(),

@@ -95,15 +95,6 @@ internal sealed partial class Link(
     /// <summary>Starts to dial.</summary>
     public void Start() => _running = Task.Run(RunAsync);
 
-    /// <summary>Dials once, on a link that is not started. Returns how the voter's protocol differs, or null.</summary>
-    public async Task<string?> ProbeProtocolAsync()
-    {
-        Task attempt = _connecting.Task;
-        _running = Task.Run(() => ConnectAnyAsync(wasConnected: false));
-        await attempt.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return Describe(TransportFailure.OtherProtocol);
-    }
-
     /// <summary>Dials at once unless the link is connected.</summary>
     public void DialNow() => _dialNow.TrySetResult();
 

@@ -65,27 +65,6 @@ internal sealed class VoterDirectory(
         }
     }
 
-    /// <summary>
-    /// Dials each configured voter once. Describes a voter with another protocol; null if there is none.
-    /// </summary>
-    public async Task<string?> FindOtherProtocolAsync()
-    {
-        var probes = configured
-            .Remove(self)
-            .Keys.Select(async name =>
-            {
-                await using var link = new Link(name, handshake, Addresses, tls, time, NullLogger.Instance)
-                {
-                    Network = Network,
-                    Security = Security,
-                };
-                return await link.ProbeProtocolAsync().ConfigureAwait(false) is { } other
-                    ? $"Voter {name}: {other}"
-                    : null;
-            });
-        return (await Task.WhenAll(probes).ConfigureAwait(false)).OfType<string>().FirstOrDefault();
-    }
-
     /// <summary>The link to a voter; null where the voter is not known, or is this process.</summary>
     public Link? LinkTo(string name) => _links.GetValueOrDefault(name);
 

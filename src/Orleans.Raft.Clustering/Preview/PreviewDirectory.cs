@@ -9,30 +9,12 @@ namespace Orleans.Raft.Storage.Clustering;
 /// </summary>
 internal static class PreviewDirectory
 {
-    /// <summary>
-    /// Throws if the directory has that release's format and must keep it for now. That release can't read a converted
-    /// directory, so a cluster that still runs it would lose this vote for good.
-    /// </summary>
-    public static async Task RequireConvertibleAsync(
-        ILogStore store,
-        VoterSettings settings,
-        ClusteringNode node,
-        CancellationToken cancellationToken
-    )
+    /// <summary>Throws if the directory has that release's format, and is not opened by a voter that will run.</summary>
+    public static void RequireConvertible(ILogStore store, VoterSettings settings)
     {
-        if (!store.Groups.Contains(PreviewTable.LogGroup))
-        {
-            return;
-        }
-
-        if (settings.Listen is null)
+        if (store.Groups.Contains(PreviewTable.LogGroup) && settings.Listen is null)
         {
             throw new InvalidOperationException($"{settings.Directory} was written by the first release.");
-        }
-
-        if (await PreviewSilos.FindAsync(settings, node, cancellationToken).ConfigureAwait(false) is { } other)
-        {
-            throw new OrleansConfigurationException($"{other} {settings.Directory} was not converted.");
         }
     }
 }

@@ -43,9 +43,6 @@ internal sealed class VoterCluster : IAsyncDisposable
     /// <summary>Of all nodes that start from now on; by default longer than any test.</summary>
     public TimeSpan ReplacementDelay { get; set; } = TimeSpan.FromHours(1);
 
-    /// <summary>How long a voter listens for silos of the first release before it converts its directory.</summary>
-    public TimeSpan EarlierSilosTime { get; set; }
-
     /// <summary>Of all nodes, at once. By default nothing settles or dies within a test.</summary>
     public PlacementSettings Placement { get; set; } = new() { SettleTime = TimeSpan.FromHours(1) };
 
@@ -92,7 +89,6 @@ internal sealed class VoterCluster : IAsyncDisposable
                 Tick = Tick,
                 ElectionTicks = ElectionTicks,
                 ReplacementDelay = ReplacementDelay,
-                EarlierSilosTime = EarlierSilosTime,
                 SnapshotEntries = 40,
                 TailEntries = 10,
             }

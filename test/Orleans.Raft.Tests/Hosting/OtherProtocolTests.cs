@@ -12,8 +12,8 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// Silos of the first release and of this one in one cluster: neither takes anything from the other, and each is told
-/// to stop all silos, upgrade, and start them. The bytes were recorded with the 0.1.0 preview.
+/// Silos of the first release and of this one in one cluster: this one takes nothing from the other, and names
+/// the remedy. The bytes were recorded with the 0.1.0 preview.
 /// </summary>
 public sealed class OtherProtocolTests : IDisposable
 {
@@ -23,11 +23,6 @@ public sealed class OtherProtocolTests : IDisposable
         + "10000000020000000000000000000000003807400348045A113132372E302E302E313A31313131314035621000000008"
         + "000000000000000000000000680552280A066F7264657273100118012001280232021801421208081002180120032800"
         + "3000400250005800";
-
-    // The call by which old-1 asks what this silo knows of the cluster's bootstrap.
-    private const string Question =
-        "3001C48F6973752822696E76222C5B477261696E5265665D2C5B4F726C65616E732E526166742E4952616674456E6470"
-        + "6F696E745D2C2241736B4269727468222920400B6F6C642D3141233132372E302E302E313A31313131314035E0E0";
 
     // What old-1 answers when this silo asks: it belongs to a cluster.
     private const string Answer =
@@ -63,20 +58,6 @@ public sealed class OtherProtocolTests : IDisposable
         Assert.Empty(recorder.Delivered);
         Assert.Equal([DropReason.Malformed], recorder.Refusals);
         AssertRemedy(Assert.Throws<WireFormatException>(() => ChannelCodec.Read(Convert.FromHexString(Batch))).Message);
-    }
-
-    [Fact]
-    public void A_silo_of_the_first_release_that_asks_is_answered_with_what_ends_its_start()
-    {
-        var request = (IInvokable)Read(Question);
-        var question = Assert.IsType<EndpointQuestion>(request.GetArgument(0));
-        Assert.Equal("old-1", question.Silo);
-        Assert.Null(question.Request);
-
-        // It reads the genesis by the same code, before it looks at anything else.
-        var answer = RaftEndpoint.NotForFirstRelease("s2");
-        Assert.NotEmpty(answer.Genesis);
-        Assert.Throws<WireFormatException>(() => MetaCodec.ReadGenesis(answer.Genesis));
     }
 
     [Fact]

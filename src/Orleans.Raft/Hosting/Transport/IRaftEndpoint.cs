@@ -31,8 +31,7 @@ internal interface IRaftEndpoint : IGrainService
 }
 
 /// <summary>
-/// A question to another silo. The 0.1.0 preview knows method and types by these aliases, with the first fields: so
-/// silos of both releases understand each other well enough to refuse each other.
+/// A question to another silo. The aliases of the method and its types are part of the protocol, and cannot change.
 /// </summary>
 /// <param name="silo">Name of the asking silo.</param>
 /// <param name="address">Its address as text.</param>
@@ -53,26 +52,21 @@ internal sealed class EndpointQuestion(string silo, string address)
     [Id(2)]
     public byte[]? Request { get; init; }
 
-    /// <summary>A question of <see cref="ExtensionClient"/>; older releases ignore it.</summary>
+    /// <summary>A question of <see cref="ExtensionClient"/>.</summary>
     [Id(10)]
     public string? ForExtension { get; init; }
 }
 
 /// <summary>An answer to an <see cref="EndpointQuestion"/>.</summary>
 /// <param name="silo">Name of the answering silo.</param>
-/// <param name="genesis">For the 0.1.0 preview, which reads nothing else.</param>
 [GenerateSerializer]
 [Immutable]
 [Alias("Orleans.Raft.BirthAnswer")]
-internal sealed class EndpointAnswer(string silo, byte[] genesis)
+internal sealed class EndpointAnswer(string silo)
 {
     /// <summary>Name of the answering silo.</summary>
     [Id(0)]
     public string Silo { get; } = silo;
-
-    /// <summary>For the 0.1.0 preview: bytes that are no genesis, which ends its start.</summary>
-    [Id(3)]
-    public byte[] Genesis { get; } = genesis;
 
     /// <summary>A <see cref="Wire.PeerAnswer"/>; null from the 0.1.0 preview.</summary>
     [Id(5)]

@@ -45,29 +45,13 @@ internal sealed class RaftEndpoint(
         if (question.ForExtension is { } text)
         {
             var reply = await _raft.Answers.TryAnswerAsync(new PeerRequest { Admin = text });
-            return new EndpointAnswer(_raft.Silo, []) { FromExtension = reply?.HasAdmin is true ? reply.Admin : null };
+            return new EndpointAnswer(_raft.Silo) { FromExtension = reply?.HasAdmin is true ? reply.Admin : null };
         }
 
-        if (question.Request is { } request)
-        {
-            var answer = await _raft.AnswerAsync(PeerRequest.Parser.ParseFrom(request));
-            return new EndpointAnswer(_raft.Silo, []) { Answer = answer.ToByteArray() };
-        }
-
-        if (_raft.IsOpen)
-        {
-            _raft.Opened.Router.Refused(
-                question.Silo,
-                DropReason.OtherProtocol,
-                ProtocolVersions.Describe(question.Silo, version: 1)
-            );
-        }
-
-        return NotForFirstRelease(_raft.Silo);
+        var request = question.Request ?? throw new RaftException(ProtocolVersions.Describe(question.Silo, version: 1));
+        var answer = await _raft.AnswerAsync(PeerRequest.Parser.ParseFrom(request));
+        return new EndpointAnswer(_raft.Silo) { Answer = answer.ToByteArray() };
     }
-
-    /// <summary>The answer for a silo of the 0.1.0 preview: a genesis that it can't read, which ends its start.</summary>
-    internal static EndpointAnswer NotForFirstRelease(string silo) => new(silo, [0x0A, 0x01, 0x00]);
 }
 
 /// <summary>The scheduler of a grain or of the endpoint.</summary>

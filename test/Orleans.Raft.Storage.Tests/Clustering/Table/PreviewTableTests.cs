@@ -261,94 +261,6 @@ public sealed class PreviewTableTests
     }
 
     [Fact]
-    public async Task A_directory_is_not_converted_while_a_voter_of_the_first_release_runs()
-    {
-        await using var cluster = new VoterCluster(3);
-        await WriteAsync(cluster);
-        using var old = new TcpListener(IPAddress.Loopback, cluster.PortOf("s2"));
-        old.Start();
-
-        var starting = cluster.StartAsync("s1");
-        using var connection = await old.AcceptTcpClientAsync();
-        var challenge = new Schema.Challenge { Protocol = 1, Nonce = ByteString.CopyFrom(new byte[32]) };
-        await new FrameStream(connection.GetStream()).WriteAsync(challenge.ToByteArray(), default);
-
-        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => starting);
-        Assert.Contains("stop all silos", refusal.Message, StringComparison.Ordinal);
-        await using var store = await cluster.Stores.OpenAsync(Directory, default);
-        Assert.Equal([PreviewTable.LogGroup, PreviewTable.StateGroup], store.Groups);
-    }
-
-    [Fact]
-    public async Task Nothing_is_converted_while_a_silo_of_the_earlier_release_that_is_no_voter_dials()
-    {
-        await using var cluster = new VoterCluster(1) { EarlierSilosTime = TimeSpan.FromHours(1) };
-        await WriteAsync(cluster);
-        var starting = cluster.StartAsync("s1");
-
-        // A silo of this release waits without a warning, and a client of the earlier one is told the remedy.
-        var upgraded = await cluster.StartAsync("s2");
-        await SaysAsync(upgraded.Links.LinkTo("s1")!, "is converting its directory");
-        await using var client = EarlierLink(cluster, "client", voters: "");
-        await SaysAsync(client, "stop all silos");
-        Assert.Empty(cluster.Log.Warnings);
-        Assert.False(starting.IsCompleted);
-
-        await using var silo = EarlierLink(cluster, "s3", voters: "s1");
-        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() => starting.WaitAsync(Until.Limit));
-        Assert.Matches("Silo s3 runs the first release.*stop all silos", refusal.Message);
-        await using var store = await cluster.Stores.OpenAsync(Directory, default);
-        Assert.Equal([PreviewTable.LogGroup, PreviewTable.StateGroup], store.Groups);
-
-        static Task SaysAsync(Link link, string text) =>
-            Until.TrueAsync(() => link.Failure.Contains(text, StringComparison.Ordinal), $"the link says '{text}'");
-    }
-
-    [Fact]
-    public async Task A_start_that_is_cancelled_or_finds_its_port_taken_converts_nothing_and_the_next_one_does()
-    {
-        await using var cluster = new VoterCluster(1) { EarlierSilosTime = TimeSpan.FromHours(1) };
-        await WriteAsync(cluster);
-        using (var other = new TcpListener(IPAddress.Loopback, cluster.PortOf("s1")))
-        {
-            other.Start();
-            await using var refused = cluster.NewNode("s1");
-            await Assert.ThrowsAsync<InvalidOperationException>(() => refused.StartAsync(default));
-        }
-
-        using var cancellation = new CancellationTokenSource();
-        await using var cancelled = cluster.NewNode("s1");
-        var starting = cancelled.StartAsync(cancellation.Token);
-        await using var client = EarlierLink(cluster, "client", voters: "");
-        await Until.TrueAsync(() => client.Refusal is not null, "the voter listens");
-        await cancellation.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => starting.WaitAsync(Until.Limit));
-        await using (var store = await cluster.Stores.OpenAsync(Directory, default))
-        {
-            Assert.Equal([PreviewTable.LogGroup, PreviewTable.StateGroup], store.Groups);
-        }
-
-        cluster.EarlierSilosTime = TimeSpan.Zero;
-        await cluster.StartAsync("s1");
-        await cluster.HaveRowsAsync(2, "s1");
-    }
-
-    [Fact]
-    public async Task An_earlier_silo_is_found_over_tls_also_where_it_spells_the_name_of_the_voter_otherwise()
-    {
-        using var certificate = TestCertificates.New();
-        await using var cluster = new VoterCluster(1)
-        {
-            EarlierSilosTime = TimeSpan.FromHours(1),
-            ServerTls = new() { ServerCertificate = certificate },
-            ClientTls = new() { RemoteCertificateValidationCallback = (_, found, _, _) => certificate.Equals(found) },
-        };
-        await WriteAsync(cluster);
-        await using var silo = EarlierLink(cluster, "s3", voters: "S1");
-        await Assert.ThrowsAsync<OrleansConfigurationException>(() => cluster.StartAsync("s1").WaitAsync(Until.Limit));
-    }
-
-    [Fact]
     public async Task A_voter_dials_those_that_only_its_saved_state_names()
     {
         await using var cluster = new VoterCluster(2);
@@ -364,22 +276,6 @@ public sealed class PreviewTableTests
 
         var node = await cluster.StartAsync("s1", new Dictionary<string, string> { ["s1"] = cluster.AddressOf("s1") });
         Assert.NotNull(node.Links.LinkTo("s2"));
-    }
-
-    private static Link EarlierLink(VoterCluster cluster, string name, string voters)
-    {
-        var self = new PeerIdentity(name, Guid.Empty, 0, Guid.Empty);
-        var handshake = new Handshake(cluster.ClusterId, cluster.Secret, () => self, voters) { Protocol = 1 };
-        var link = new Link(
-            "S1",
-            handshake,
-            _ => [cluster.AddressOf("s1")],
-            cluster.ClientTls,
-            cluster.Time,
-            new LogLines()
-        );
-        link.Start();
-        return link;
     }
 
     private static VoterBinding Binding(VoterCluster cluster, long replica, string name, Guid store) =>
