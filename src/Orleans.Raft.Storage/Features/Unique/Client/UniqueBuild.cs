@@ -42,8 +42,7 @@ internal sealed class UniqueBuild(
 
     /// <summary>Whether a group with this definition needs steps.</summary>
     public bool HasWork(StoredIndex? stored) =>
-        stored is { Stage: IndexStage.Ready }
-        && !(IsCurrent(stored.Unique) && stored.Unique!.Stage is Stage.Complete);
+        stored is { Stage: IndexStage.Ready } && !(IsCurrent(stored.Unique) && stored.Unique!.Stage is Stage.Complete);
 
     /// <summary>Makes the next step in a group. Returns false if there is none, or if it has to wait.</summary>
     public async Task<bool> StepAsync(IRaftGroup group, CancellationToken stopping)
