@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.EventSourcing.LogStorage;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Reminders;
@@ -112,7 +111,7 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
         };
         var stored = DeclaredStates.StoredClassOf(grainClass, stateName, provider, Services);
         return Services.GetKeyedService<IGrainStorage>(provider) is { } storage
-            ? (storage, new(grain, stateName), stored == typeof(T) ? null : WrapperOf(stored))
+            ? (storage, new(grain, stateName), stored == typeof(T) ? null : StoredClass.OfAny(stored))
             : throw new ArgumentException($"The silos have no grain storage '{provider}'.", nameof(provider));
 
         static string Describe(DeclaredStates.Shown one) => $"{one.Type.Name} '{one.Name}' in '{one.Provider}'";
@@ -124,17 +123,11 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
             );
     }
 
-    private static bool IsLog(Type? stored) =>
-        stored is { IsGenericType: true } && stored.GetGenericTypeDefinition() == typeof(LogStateWithMetaData<>);
-
     // What a test gives and gets for an event-sourced state: the list of its events, or else its view.
     private static Type? ContentOf(Type? stored) =>
-        IsLog(stored) ? typeof(List<>).MakeGenericType(stored!.GenericTypeArguments) : stored?.GenericTypeArguments[0];
-
-    private static StoredClass? WrapperOf(Type? stored) =>
-        IsLog(stored)
-            ? (StoredClass?)Activator.CreateInstance(typeof(LogClass<>).MakeGenericType(stored!.GenericTypeArguments))
-            : StoredClass.Of(stored);
+        StoredClass.OfAny(stored) is { IsLog: true }
+            ? typeof(List<>).MakeGenericType(stored!.GenericTypeArguments)
+            : stored?.GenericTypeArguments[0];
 
     /// <summary>Waits until no event is in an outbox, in a queue or with a handler.</summary>
     public Task DrainAsync(CancellationToken cancellationToken) =>
@@ -264,8 +257,8 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
     {
         var router = silos.RouterOf(provider);
         var records = Services
-            .GetRequiredKeyedService<IRaftStorageCatalog>(provider)
-            .ReadAllAsync(RaftReadOptions.Linearizable, cancellationToken)
+            .GetRequiredKeyedService<IStateList>(provider)
+            .ReadAllAsync(cancellationToken)
             // The pulling agents remain registered for their streams, or they would not hear of new subscribers.
             .Where(static record => record.GrainId.Type != ProviderOutbox.Subscriptions);
         await foreach (var some in records.Chunk(Concurrency))
@@ -315,14 +308,5 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
                 }
             })
         );
-    }
-
-    private sealed class LogClass<TEvent> : StoredClass<LogStateWithMetaData<TEvent>>
-        where TEvent : class
-    {
-        public override object? ValueOf(object stored) => ((LogStateWithMetaData<TEvent>)stored).Log;
-
-        protected override LogStateWithMetaData<TEvent> Next(LogStateWithMetaData<TEvent> before, object value) =>
-            new() { Log = (List<TEvent>)value, WriteVector = before.WriteVector };
     }
 }

@@ -124,10 +124,14 @@ public class TransactionalTally([TransactionalState("state", "Default")] ITransa
 
     public async Task ClearJointlyAsync(int number, IJointTallyGrain? other)
     {
-        await (other is null ? Outbox!.ClearAsync(HearingGrain.StreamOf(this), number) : tally.PerformClear());
+        await (
+            other is null && Outbox is not null
+                ? Outbox.ClearAsync(HearingGrain.StreamOf(this), number)
+                : tally.PerformClear()
+        );
         if (other is not null)
         {
-            Outbox!.Add(HearingGrain.StreamOf(this), number);
+            Outbox?.Add(HearingGrain.StreamOf(this), number);
             await other.ClearJointlyAsync(number, null);
             ArgumentOutOfRangeException.ThrowIfNegative(number);
         }
@@ -170,6 +174,9 @@ public sealed class GenericSender<T>(
 {
     protected override IRaftOutbox Outbox => outbox;
 }
+
+public sealed class GenericTransactional<T>([TransactionalState("state")] ITransactionalState<Tally> tally)
+    : TransactionalTally(tally);
 
 [GrainType("plain-transactional")]
 public sealed class PlainTransactional([TransactionalState("state")] ITransactionalState<Tally> tally)

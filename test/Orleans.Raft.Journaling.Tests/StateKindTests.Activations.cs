@@ -48,13 +48,7 @@ public sealed partial class StateKindTests
             Assert.Equal("confirm", await _sent.Reader.ReadAsync());
             await Assert.ThrowsAsync<RaftUnavailableException>(() => secondOther.ConfirmAsync(info.TransactionId));
             await secondOther.ConfirmAsync(info.TransactionId);
-            var stored = await Catalog.ReadAsync(
-                other.Self.Reference.GrainId,
-                "state",
-                RaftReadOptions.Linearizable,
-                None
-            );
-            Assert.Equal([1], stored!.GetState<TransactionalStateRecord<Tally>>()!.CommittedState.Numbers);
+            Assert.Equal([1], (await StoredAsync(other.Self.Reference.GrainId)).CommittedState.Numbers);
         });
 
     [Fact]
@@ -130,15 +124,17 @@ public sealed partial class StateKindTests
         var (manager, other, committed) = (ParticipantOf(Bare, "a"), ParticipantOf(Bare, "b"), Guid.NewGuid());
         await StoreAsync(
             other,
-            new() { PendingStates = [Change(1, committed, second: 2), Change(2, Guid.NewGuid(), second: 1)] }
+            new()
+            {
+                PendingStates = [Change(1, committed, second: 2), Change(2, Guid.NewGuid(), second: 1)],
+                Metadata = new() { TimeStamp = DateTime.UtcNow },
+            }
         );
         await AloneAsync(async () =>
         {
             var restored = await ActivateAsync("b");
-            var stored = await Catalog.ReadAsync(other.Reference.GrainId, "state", RaftReadOptions.Linearizable, None);
-            await restored.CancelAsync(
-                Guid.Parse(stored!.GetState<TransactionalStateRecord<Tally>>()!.PendingStates[1].TransactionId)
-            );
+            var stored = await StoredAsync(other.Reference.GrainId);
+            await restored.CancelAsync(Guid.Parse(stored.PendingStates[1].TransactionId));
             await restored.ConfirmAsync(committed);
             Assert.Equal(1, await restored.ReadAsync(NewTransaction(), static tally => tally.Numbers.Single()));
         });

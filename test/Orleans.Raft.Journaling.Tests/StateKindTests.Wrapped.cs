@@ -46,15 +46,7 @@ public sealed partial class StateKindTests
     {
         await LeavePreparedAsync("transactional", hasCommitted: true, number: 2, committed: Overdue);
         await Until.AsyncTrue(
-            async () =>
-                (
-                    await Catalog.ReadAsync(
-                        GrainId.Create("transactional", "b"),
-                        "state",
-                        RaftReadOptions.Linearizable,
-                        None
-                    )
-                )!.GetState<TransactionalStateRecord<Tally>>()!,
+            () => StoredAsync(GrainId.Create("transactional", "b")),
             static record => record.CommittedState.Numbers is [1, 2]
         );
     }
@@ -178,8 +170,8 @@ public sealed partial class StateKindTests
         await AddToAllAsync(Test, 1);
         await LeavePreparedAsync($"{type}", hasCommitted: true, number: 2, committed: Overdue);
         await Until.AsyncTrue(
-            async () => await Catalog.ReadAsync(GrainId.Create(type, "b"), "state", RaftReadOptions.Linearizable, None),
-            static record => record!.GetState<TransactionalStateRecord<Tally>>()!.CommittedState.Numbers is [1, 2]
+            () => StoredAsync(GrainId.Create(type, "b")),
+            static record => record.CommittedState.Numbers is [1, 2]
         );
     }
 
@@ -366,6 +358,13 @@ public sealed partial class StateKindTests
     private ParticipantId ParticipantOf(string type, string key) =>
         new("state", (GrainReference)Joint(type, key), ParticipantId.Role.Resource | ParticipantId.Role.Manager);
 
+    // Not through the catalog, which would settle the record.
+    private async Task<TransactionalStateRecord<Tally>> StoredAsync(GrainId grain)
+    {
+        var record = await new StateAccess(Provider, Test.Services).Records.ReadAsync(new(grain, "state"), None);
+        return record!.GetState<TransactionalStateRecord<Tally>>()!;
+    }
+
     private async Task StoreAsync(ParticipantId owner, TransactionalStateRecord<Tally> record)
     {
         var storage = Test.Services.GetRequiredKeyedService<IGrainStorage>(Provider);
@@ -375,15 +374,17 @@ public sealed partial class StateKindTests
         await storage.WriteStateAsync(owner.Name, owner.Reference.GrainId, state);
     }
 
-    // The grain "b" has prepared a second number. The manager has no index, and nothing activates it.
-    private async Task LeavePreparedAsync(string type, bool hasCommitted, int number, int committed = 1)
+    // The grain "b" has prepared a second number. Nothing activates the manager for a few seconds.
+    private async Task LeavePreparedAsync(
+        string type,
+        bool hasCommitted,
+        int number,
+        int committed = 1,
+        string managerKey = "a"
+    )
     {
-        var (manager, other, id) = (
-            ParticipantOf("plain-transactional", "a"),
-            ParticipantOf(type, "b"),
-            Guid.NewGuid()
-        );
-        var decided = new TransactionalStateRecord<Tally>();
+        var (manager, other, id) = (ParticipantOf(Bare, managerKey), ParticipantOf(type, "b"), Guid.NewGuid());
+        var decided = new TransactionalStateRecord<Tally> { Metadata = new() { TimeStamp = DateTime.UtcNow } };
         decided.Metadata.CommitRecords[hasCommitted ? id : Guid.NewGuid()] = new()
         {
             WriteParticipants = [manager, other],

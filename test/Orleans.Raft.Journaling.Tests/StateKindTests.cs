@@ -184,20 +184,25 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
     }
 
     [Theory]
-    [InlineData("transactional", "TransactionalStateRecord<Tally>")]
-    [InlineData("view", "GrainStateWithMetaData<Tally>")]
-    [InlineData("log", "LogStateWithMetaData<Counted>")]
-    public async Task A_wrapped_state_is_not_read_or_written_as_the_class_inside_it(string kind, string stored)
+    [MemberData(nameof(WrappedKinds))]
+    public async Task A_wrapped_state_is_read_as_the_class_inside_it_and_as_its_stored_class(string kind)
     {
-        var grain = GrainOf(Test, kind);
-        await grain.AddAsync(1);
+        await GrainOf(Test, kind).AddAsync(1);
         await Test.DrainAsync();
-        var (record, other) = (await RecordAsync(kind), Test.Services.GetRequiredKeyedService<IGrainStorage>("other"));
-        await RefuseAsync(stored, () => Task.FromResult(record.GetState<Tally>()));
-        await RefuseAsync(stored, () => Task.FromResult(Heard.OfType<RaftStateChange>().First().GetState<Tally>()));
-        await RefuseAsync(stored, () =>
-            Catalog.ImportAsync<Tally>(other, NameOf(kind), AsyncEnumerable.Repeat(record.GrainId, 1))
-        );
+        var (record, change) = (await RecordAsync(kind), Heard.OfType<RaftStateChange>().First());
+        if (kind is "log")
+        {
+            Assert.Equal([new(1)], record.GetState<List<Counted>>());
+            Assert.Equal([new(1)], change.GetState<List<Counted>>());
+            await RefuseAsync("List<Counted>", () => Task.FromResult(record.GetState<Tally>()));
+            await RefuseAsync("List<Counted>", () => Task.FromResult(change.GetState<Tally>()));
+        }
+        else
+        {
+            Assert.Equal([1], record.GetState<Tally>()!.Numbers);
+            Assert.Equal([1], change.GetState<Tally>()!.Numbers);
+        }
+
         var number = kind switch
         {
             "transactional" => record.GetState<TransactionalStateRecord<Tally>>()!.CommittedState.Numbers.Single(),

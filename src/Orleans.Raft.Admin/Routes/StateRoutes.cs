@@ -7,7 +7,7 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
 
-/// <summary>Lists, exports, shows, rewrites and clears grain states, without activating their grains.</summary>
+/// <summary>Lists, exports, shows, rewrites and clears grain states.</summary>
 internal sealed class StateRoutes : IAdminRoutes
 {
     public const int DefaultLimit = 100;
@@ -76,20 +76,18 @@ internal sealed class StateRoutes : IAdminRoutes
         var keys = new GrainKeys(call.Silo.Services);
         var states = new List<StateValueView>();
         var bytes = 0L;
-        await foreach (var (store, view, (key, stored)) in ScanAsync(call, keys))
+        await foreach (var (view, read) in ScanAsync(call, keys))
         {
             if (states.Count == limit || bytes > MaxExportBytes)
             {
                 return new { States = states, Next = states[^1].State.Id };
             }
 
-            // The catalog finds the serializer of a state from an old release, and reports damage.
-            var record =
-                stored.Open(out var plain) is null && !plain.Serializer.IsNone
-                    ? store.ToRecord(key.ToArray(), plain.Serializer, plain.Bytes)
-                    : await store.ReadAsync(key.ToArray(), call.Aborted);
-            states.AddRange(record is null ? [] : [StateValueView.Of(view, record, keys, isBrief: true)]);
-            bytes += record?.Payload.Length ?? 0;
+            if (await read() is { } record)
+            {
+                states.Add(StateValueView.Of(view, record, keys, isBrief: true));
+                bytes += record.Payload.Length;
+            }
         }
 
         return new { States = states, Next = (string?)null };
@@ -133,10 +131,7 @@ internal sealed class StateRoutes : IAdminRoutes
     }
 
     // The states that match a listing's arguments, from its cursor on.
-    private static async IAsyncEnumerable<(StateStore Store, StateView View, KeyedRecord Item)> ScanAsync(
-        AdminCall call,
-        GrainKeys keys
-    )
+    private static async IAsyncEnumerable<ListedState> ScanAsync(AdminCall call, GrainKeys keys)
     {
         var after = call.Optional("after") is { } cursor ? StateId.Parse(cursor) : null;
         var prefix = call.Optional("prefix") ?? "";
@@ -167,13 +162,37 @@ internal sealed class StateRoutes : IAdminRoutes
                         break;
                     }
 
-                    if (written is null || view.Key.StartsWith(prefix, StringComparison.Ordinal))
+                    var isWanted = written is null || view.Key.StartsWith(prefix, StringComparison.Ordinal);
+                    if (isWanted && await SettleAsync(kind.Store, view, group, item, call.Aborted) is { } listed)
                     {
-                        yield return (kind.Store, view, item);
+                        yield return listed;
                     }
                 }
             }
         }
+    }
+
+    // Null for a state without a value. Only the payload of a transactional one tells, and a list shows damaged ones too.
+    private static async ValueTask<ListedState?> SettleAsync(
+        StateStore store,
+        StateView view,
+        RaftGroupId group,
+        KeyedRecord item,
+        CancellationToken cancellationToken
+    )
+    {
+        if (!store.Access.IsTransactional(StateStore.IdOf(item.Key.Span)) || item.Record.Damage is not null)
+        {
+            return new(view, () => store.SettleAsync(group, item, cancellationToken));
+        }
+
+        if (await store.SettleAsync(group, item, cancellationToken) is not { } record)
+        {
+            return null;
+        }
+
+        var settled = view with { Etag = record.ETag, Bytes = record.Payload.Length };
+        return new(settled, () => Task.FromResult<RaftStateRecord?>(record));
     }
 
     private static async Task<object?> GetAsync(AdminCall call)
@@ -196,7 +215,8 @@ internal sealed class StateRoutes : IAdminRoutes
         var etag = call.Required("etag");
         var choice = StateIdArguments.Of(call);
         var (store, id, record) = await FindAsync(call, choice);
-        if (record.ETag != etag)
+        var found = await store.Access.ReadForChangeAsync(StateStore.IdOf(id.Key), call.Aborted);
+        if (found.Precondition.ToETag() != etag || !await store.Access.TryClearAsync(found, CancellationToken.None))
         {
             throw new AdminException(
                 409,
@@ -204,10 +224,10 @@ internal sealed class StateRoutes : IAdminRoutes
             );
         }
 
-        await store.ClearAsync(record);
+        var aftermath = await StateWriteRoutes.DeactivateAsync(store, record.GrainId);
         return new
         {
-            Message = $"The state '{record.StateName}' of {StateView.Of(id, choice.Forms).Grain} was cleared.",
+            Message = $"The state '{record.StateName}' of {StateView.Of(id, choice.Forms).Grain} was cleared.{aftermath}",
         };
     }
 
@@ -289,6 +309,7 @@ internal sealed class StateRoutes : IAdminRoutes
         foreach (var id in candidates)
         {
             var store = StateStore.Select(call.Silo.Services, id.Provider).Single();
+            await store.Access.SteadyAsync(StateStore.IdOf(id.Key), call.Aborted);
             if (await store.ReadAsync(id.Key, call.Aborted) is { } record)
             {
                 found.Add((id, (store, id, record)));
@@ -302,6 +323,8 @@ internal sealed class StateRoutes : IAdminRoutes
                 $"No grain of the type '{choice.Type}' has a state. 'orleans-raft state types' lists the types."
             );
     }
+
+    private sealed record ListedState(StateView View, Func<Task<RaftStateRecord?>> Read);
 
     private sealed class RewriteProgress(Job job) : IProgress<RaftImportProgress>
     {

@@ -1,8 +1,9 @@
 using System.Buffers;
+using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http.Features;
-using Microsoft.Extensions.DependencyInjection;
-using Orleans.Core.Internal;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
@@ -21,8 +22,6 @@ internal sealed class StateWriteRoutes : IAdminRoutes
     // The largest MaxStateSize.
     private const int MaxBodyBytes = 64 << 20;
 
-    private static readonly TimeSpan DeactivationLimit = TimeSpan.FromSeconds(5);
-
     public IEnumerable<AdminRoute> Routes =>
         [
             new("POST", "state/put", Rights, PutAsync) { StreamsBody = true },
@@ -38,19 +37,63 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         RequireETag(target, etag);
 
         // The state stays with its serializer, because the form of its JSON depends on that.
-        var current = target.Stored is { Exists: true, Damage: null }
+        var current = target.Found.Stored is { Exists: true, Damage: null }
             ? await target.Store.ReadAsync(target.Id.Key, call.Aborted)
             : null;
         var serializers = target.Store.Serializers;
         var writer = current is null
             ? await serializers.ChooseAsync(call.Aborted)
             : serializers.Of(current.SerializerId);
-        var isSameVersion = writer.Version == writer.For(type).Version;
-        var state = StateFromJson
-            .For(type, writer.For(type), call.Silo.Services)
-            .Convert(given, isSameVersion ? current?.Payload : null);
+        var replaced = writer.Version == writer.For(type).Version ? current?.Payload : null;
+        var state = StoredClass.OfAny(type) is { } wrapper
+            ? Wrap(given, (wrapper, type), current, writer, call.Silo.Services)
+            : StateFromJson.For(type, writer.For(type), call.Silo.Services).Convert(given, replaced);
         return await WriteAsync(call, choice, target, state, "written");
     }
+
+    // The JSON is the class that the grain declares, or Orleans' class around it, of which only that part is taken.
+    private static SerializedState Wrap(
+        JsonNode given,
+        (StoredClass Class, Type Type) stored,
+        RaftStateRecord? current,
+        StateSerializer writer,
+        IServiceProvider services
+    )
+    {
+        var content = ImportedClass.Of(stored.Type, stateName: "", provider: "").Content!;
+        if (
+            given is JsonObject whole
+            && whole[content.Name] is { } part
+            && (whole.ContainsKey("Metadata") || whole.ContainsKey("WriteVector"))
+        )
+        {
+            given = part.DeepClone();
+        }
+
+        var before = current is null ? null : stored.Class.TryRead(current);
+        var ownWriter = writer.For(content.PropertyType);
+        var own = TypedSerializer.For(content.PropertyType, ownWriter);
+        ReadOnlyMemory<byte>? replaced = null;
+        if (before is not null && stored.Class.ValueOf(before) is { } former)
+        {
+            replaced = own.Write(former);
+        }
+
+        var converted = StateFromJson.For(content.PropertyType, ownWriter, services).Convert(given, replaced);
+        var next = stored.Class.Next(before, own.Read(converted.Payload)!);
+        writer = writer.For(stored.Type);
+        return new(writer.SerializerId, new BinaryData(TypedSerializer.For(stored.Type, writer).Write(next)));
+    }
+
+    // Each with the class that its provider gets.
+    private static IEnumerable<DeclaredState> DeclaredBy(GrainKeys keys, string type) =>
+        StateJson
+            .FindDeclared(keys.ClassOf(type))
+            .Concat(
+                from state in ImportedClass.AllOf(GrainType.Create(type), keys.Services)
+                where state.Content is not null
+                select new DeclaredState(state.StateName, state.Provider, state.Type)
+            );
 
     private static async Task<object?> RestoreAsync(AdminCall call)
     {
@@ -67,8 +110,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
     // The state's type may have changed since the backup. Its grain would then fail at every activation.
     private static void RequireReadable(StateIdArguments choice, Target target, RaftStateRecord record)
     {
-        var declared = StateJson
-            .FindDeclared(choice.Forms.ClassOf(StateView.Of(target.Id, choice.Forms).Type))
+        var declared = DeclaredBy(choice.Forms, StateView.Of(target.Id, choice.Forms).Type)
             .FirstOrDefault(one => one.Name == record.StateName && one.Provider == target.Id.Provider);
         if (declared is null)
         {
@@ -108,15 +150,15 @@ internal sealed class StateWriteRoutes : IAdminRoutes
                 State = view with
                 {
                     Etag = target.ETag,
-                    Bytes = target.Stored?.Payload.Length ?? 0,
+                    Bytes = target.Found.Stored?.Payload.Length ?? 0,
                 },
-                Exists = target.Stored is { Exists: true },
+                target.Exists,
                 Ambiguity = await StateRoutes.FindAmbiguityAsync(call, choice, target.Id),
             };
         }
 
-        var etag = await target.Store.WriteAsync(target.Id.Key, target.Stored, state);
-        RecordKey.TryParse(target.Id.Key, out var grain, out _);
+        var etag = await target.Store.WriteAsync(target.Found, state);
+        var aftermath = await DeactivateAsync(target.Store, target.Found.Id.GrainId);
         return new
         {
             State = view with
@@ -124,7 +166,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
                 Etag = etag,
                 Bytes = state.Payload.Length,
             },
-            Message = $"The state '{view.Name}' of {view.Grain} was {done}.{await DeactivateAsync(call, grain)}",
+            Message = $"The state '{view.Name}' of {view.Grain} was {done}.{aftermath}",
         };
     }
 
@@ -138,7 +180,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         var kind = choice.Forms.KindOf(choice.Type);
         var stores = StateStore.Select(call.Silo.Services, choice.Provider);
         var found = new List<(StateId Id, (Target Target, Type Type) Value)>();
-        foreach (var declared in StateJson.FindDeclared(choice.Forms.ClassOf(choice.Type)))
+        foreach (var declared in DeclaredBy(choice.Forms, choice.Type))
         {
             if (
                 (choice.Name ?? declared.Name) == declared.Name
@@ -169,9 +211,8 @@ internal sealed class StateWriteRoutes : IAdminRoutes
             ? choice.Single(matching.Count > 0 ? matching : found)
             : throw new AdminException(
                 409,
-                $"No class of the grain type '{choice.Type}' in this silo declares such a state with "
-                    + "[PersistentState] or "
-                    + "Grain<TState> in a Raft provider, so the JSON cannot be checked against its type. Nothing was "
+                $"No class of the grain type '{choice.Type}' in this silo declares such a state "
+                    + "in a Raft provider, so the JSON cannot be checked against its type. Nothing was "
                     + "written. Use a silo that has the class, or restore the state from a backup."
             );
     }
@@ -179,7 +220,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
     private static async Task<Target> ReadTargetAsync(AdminCall call, StateId id)
     {
         var store = StateStore.Select(call.Silo.Services, id.Provider).Single();
-        return new Target(store, id, await store.ReadStoredAsync(id.Key, call.Aborted));
+        return new Target(store, id, await store.Access.ReadForChangeAsync(StateStore.IdOf(id.Key), call.Aborted));
     }
 
     private static void RequireETag(Target target, string etag)
@@ -209,39 +250,25 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         return body ?? throw new AdminException(413, $"The body may have at most {MaxBodyBytes} bytes.");
     }
 
-    // An active grain would keep answering from the state in its memory. Returns what the caller should know.
-    private static async Task<string> DeactivateAsync(AdminCall call, GrainId id)
+    /// <summary>Makes an active grain read its changed state. Returns what the caller should know.</summary>
+    public static async Task<string> DeactivateAsync(StateStore store, GrainId grain)
     {
-        try
+        var (wasActive, unreached) = await store.Access.DeactivateAsync([grain], CancellationToken.None);
+        if (wasActive)
         {
-            var working = TryAsync(call.Silo.Services.GetRequiredService<IGrainFactory>());
-            working.Ignore();
-            return await working.WaitAsync(DeactivationLimit, call.Silo.Time)
-                ? " Its grain was active, and is deactivated so that it reads the state again."
-                : "";
-        }
-        catch (Exception exception)
-        {
-            // The state is written, whatever the application's call filters throw.
-            return " If its grain is active, it keeps its copy in memory until its next write fails with a conflict, "
-                + $"because it could not be deactivated: {exception.Message}";
+            return " Its grain was active, and is deactivated so that it reads the state again.";
         }
 
-        async Task<bool> TryAsync(IGrainFactory grains)
-        {
-            var grain = grains.GetGrain<IGrainManagementExtension>(id);
-            if (await grains.GetGrain<IManagementGrain>(0).GetActivationAddress(grain) is null)
-            {
-                return false;
-            }
-
-            await grain.DeactivateOnIdle();
-            return true;
-        }
+        return unreached is []
+            ? ""
+            : $" If its grain is active on {MessageText.List(unreached)}, which did not answer, it keeps its copy in "
+                + "memory until its next write fails with a conflict.";
     }
 
-    private sealed record Target(StateStore Store, StateId Id, GrainRecord? Stored)
+    private sealed record Target(StateStore Store, StateId Id, FoundState Found)
     {
-        public string ETag => Stored is { Exists: true } record ? record.Version.ToString() : NoState;
+        public bool Exists => Found.Presence is StatePresence.Exists;
+
+        public string ETag => Exists ? Found.Precondition.ToETag()! : NoState;
     }
 }

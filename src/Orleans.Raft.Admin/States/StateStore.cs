@@ -45,6 +45,8 @@ internal sealed class StateStore(IServiceProvider services, string provider)
 
     public string Provider => provider;
 
+    public StateAccess Access => field ??= new(provider, services);
+
     public StateSerializers Serializers => field ??= services.GetRequiredKeyedService<StateSerializers>(provider);
 
     /// <summary>
@@ -65,6 +67,13 @@ internal sealed class StateStore(IServiceProvider services, string provider)
             !classes.RunsClass(type)
             && (classes.KnowsClass(type) || declared.Contains(GrainClasses.DefinitionOf(type)));
     }
+
+    /// <summary>The state that has a record key.</summary>
+    /// <exception cref="AdminException">It is no such key.</exception>
+    public static RaftStateId IdOf(ReadOnlySpan<byte> key) =>
+        RecordKey.TryParse(key, out var grain, out var name)
+            ? new(grain, name)
+            : throw new AdminException(400, "This is no id of a state.");
 
     /// <summary>Whether a family of groups stores grain states.</summary>
     public static bool IsProvider(IServiceProvider services, string family) =>
@@ -125,11 +134,18 @@ internal sealed class StateStore(IServiceProvider services, string provider)
             cancellationToken
         );
 
-    public async Task<RaftStateRecord?> ReadAsync(byte[] key, CancellationToken cancellationToken) =>
-        RecordKey.TryParse(key, out var grain, out var name)
-            ? await services
-                .GetRequiredKeyedService<IRaftStorageCatalog>(provider)
-                .ReadAsync(grain, name, RaftReadOptions.Linearizable, cancellationToken)
+    /// <summary>A state as its grain would see it; null if it has no value.</summary>
+    public Task<RaftStateRecord?> ReadAsync(byte[] key, CancellationToken cancellationToken) =>
+        Access.ReadAsync(IdOf(key), RaftReadOptions.Linearizable, cancellationToken);
+
+    /// <summary>The same for a record that a scan has found.</summary>
+    public async Task<RaftStateRecord?> SettleAsync(
+        RaftGroupId group,
+        KeyedRecord item,
+        CancellationToken cancellationToken
+    ) =>
+        await Access.Records.ToRecordAsync(group, item, RaftReadOptions.Linearizable, cancellationToken) is { } record
+            ? await Access.SettleAsync(record, cancellationToken)
             : null;
 
     /// <summary>The record as it is stored, even if it is damaged or only marks a cleared state.</summary>
@@ -147,53 +163,29 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         return new RaftStateRecord(grain, name, serializerId, payload, etag: "", Serializers);
     }
 
-    /// <summary>Writes a state's bytes, if the stored record is still the one that was read.</summary>
+    /// <summary>Writes a state's bytes, if the stored record is still the one that was found.</summary>
     /// <returns>The new ETag.</returns>
-    public async Task<string?> WriteAsync(byte[] key, GrainRecord? replaced, SerializedState state)
+    public async Task<string?> WriteAsync(FoundState replaced, SerializedState state)
     {
-        RecordKey.TryParse(key, out var grain, out var name);
-
         // An application's wrapper around the provider would not know what to do with bytes.
         var storage = IStateOperations.Of(services.GetRequiredKeyedService<IGrainStorage>(provider))
             ?? RaftGrainStorageFactory.Create(services, provider);
-        var written = new GrainState<SerializedState>(state) { ETag = replaced?.Version.ToString() };
-        await storage.WriteStateAsync(name, grain, written);
+        var written = new GrainState<SerializedState>(state) { ETag = replaced.Precondition.ToETag() };
+        await storage.WriteStateAsync(replaced.Id.StateName, replaced.Id.GrainId, written);
         return written.ETag;
     }
 
     public async Task<RaftGroupId> GroupOfAsync(RaftStateRecord record, CancellationToken cancellationToken) =>
         (await _router.LocateAsync(record.GrainId, record.StateName, cancellationToken)).Group.Id;
 
-    /// <summary>Clears a state if it still has the record's ETag.</summary>
-    public Task ClearAsync(RaftStateRecord record) => ClearAsync(record.GrainId, record.StateName, record.ETag);
-
     /// <summary>The states of a kind, each of which can be cleared unless it has changed.</summary>
     public IAsyncEnumerable<GrainItem> ReadItemsAsync(StateKind kind, CancellationToken cancellationToken) =>
         ScanAsync(kind.KeyOf(""), [], cancellationToken)
             .Select(found =>
             {
-                RecordKey.TryParse(found.Item.Key.Span, out var grain, out var name);
-                var etag = found.Item.Record.Version.ToString();
-                return new GrainItem(grain, _ => TryClearAsync(grain, name, etag));
+                var id = IdOf(found.Item.Key.Span);
+                return new GrainItem(id.GrainId, token => Access.TryClearAsync(id, found.Item.Record, token));
             });
-
-    private Task ClearAsync(GrainId grain, string name, string? etag) =>
-        services
-            .GetRequiredKeyedService<IGrainStorage>(provider)
-            .ClearStateAsync(name, grain, new GrainState<int> { ETag = etag });
-
-    private async Task<bool> TryClearAsync(GrainId grain, string name, string etag)
-    {
-        try
-        {
-            await ClearAsync(grain, name, etag);
-            return true;
-        }
-        catch (InconsistentStateException)
-        {
-            return false;
-        }
-    }
 
     private async IAsyncEnumerable<(RaftGroupId Group, KeyedRecord Item)> ListAsync(
         SlotRange slots,

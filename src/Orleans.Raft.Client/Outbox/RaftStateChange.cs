@@ -63,7 +63,7 @@ public sealed class RaftStateChange : IOnDeserialized
     public RaftStateChangeKind Kind { get; }
 
     /// <summary>
-    /// The ETag that the change gave the state. It may be null after a clear with <c>DeleteStateOnClear</c>.
+    /// The ETag that the change gave the state. It may be null after a clear.
     /// </summary>
     [Id(4)]
     public string? ETag { get; }
@@ -82,9 +82,8 @@ public sealed class RaftStateChange : IOnDeserialized
     public static StreamId StreamOf(GrainType grainType) => StreamId.Create($"{NamespacePrefix}{grainType}", "all");
 
     /// <summary>The written state; the default value after a clear.</summary>
-    /// <typeparam name="T">The type that the grain declares. For a transactional or event-sourced state that is
-    /// refused: use the class in which Orleans stores it, such as
-    /// <c>TransactionalStateRecord&lt;TState&gt;</c>.</typeparam>
+    /// <typeparam name="T">The type that the grain declares. A transactional state has its committed value. With the
+    /// log-consistency provider <c>LogStorage</c>, it is the <see cref="List{T}"/> of the grain's events.</typeparam>
     /// <exception cref="InvalidOperationException">This process is a client, or lacks the storage provider, and the
     /// state is not in Orleans' binary format. Use the overload that takes a serializer.</exception>
     public T? GetState<T>() => Kind is RaftStateChangeKind.Cleared ? default : GetState<T>(FindSerializer<T>());
@@ -100,8 +99,10 @@ public sealed class RaftStateChange : IOnDeserialized
             return default;
         }
 
-        Wrapper?.RequireReadableAs(typeof(T), GrainId, StateName);
-        return serializer.Deserialize<T>(new BinaryData(Payload));
+        var payload = new BinaryData(Payload);
+        return Wrapper is null
+            ? serializer.Deserialize<T>(payload)
+            : Wrapper.Read<T>(serializer, payload, GrainId, StateName);
     }
 
     /// <inheritdoc/>
@@ -110,8 +111,11 @@ public sealed class RaftStateChange : IOnDeserialized
     /// <inheritdoc/>
     void IOnDeserialized.OnDeserialized(DeserializationContext context) => _services = context.ServiceProvider;
 
+    private int VersionOf<T>() =>
+        Wrapper?.StoredClassOf(typeof(T)) is { } stored ? StateVersions.Of(stored) : StateVersions.Of<T>();
+
     private IGrainStorageSerializer FindSerializer<T>() =>
-        _serializer == (Binary | (uint)(StateVersions.Of<T>() - 1) << StateVersions.Shift) && _services is not null
+        _serializer == (Binary | (uint)(VersionOf<T>() - 1) << StateVersions.Shift) && _services is not null
             ? new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>())
             : _services?.GetKeyedService<ISerializersById>(StorageName)?.SerializerOf(_serializer)
                 ?? throw new InvalidOperationException(

@@ -60,14 +60,18 @@ public sealed class RaftStateRecord
     /// <summary>In an increment: the state no longer exists.</summary>
     internal bool IsDeleted { get; private init; }
 
-    /// <summary>The state, read with the serializer that wrote it.</summary>
-    /// <typeparam name="T">The type that the grain declares. For a transactional or event-sourced state that is refused:
-    /// use the class in which Orleans stores it, such as <c>TransactionalStateRecord&lt;TState&gt;</c>.</typeparam>
+    private IRecordSerializers Serializers =>
+        _serializers
+        ?? throw new InvalidOperationException($"{this} comes from no provider; read its {nameof(Payload)}.");
+
+    /// <summary>The state, read with the serializer that wrote it. A transactional one has its committed value.</summary>
+    /// <typeparam name="T">The type that the grain declares. With the log-consistency provider <c>LogStorage</c>, it is
+    /// the <see cref="List{T}"/> of the grain's events.</typeparam>
     /// <exception cref="InvalidOperationException">The record was made from parts, and knows no serializer.</exception>
-    public T? GetState<T>() =>
-        _serializers is null
-            ? throw new InvalidOperationException($"{this} comes from no provider; read its {nameof(Payload)}.")
-            : _serializers.Read<T>(this);
+    public T? GetState<T>() => Serializers.Read<T>(this);
+
+    /// <summary>The state as the class that a grain storage gets. A class that Orleans wraps is refused.</summary>
+    internal T? GetStored<T>() => Serializers.ReadStored<T>(this);
 
     /// <summary>The record by which an increment says that a state no longer exists.</summary>
     internal static RaftStateRecord Deletion(GrainId grainId, string stateName) =>

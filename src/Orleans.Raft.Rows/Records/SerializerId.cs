@@ -26,6 +26,9 @@ internal readonly record struct SerializerId(uint Value)
     /// <summary>Stands in for the serializer of a packed payload, which names the real one itself.</summary>
     public static SerializerId Packed { get; } = new(15);
 
+    /// <summary>Is in the tombstone of a state that was not cleared, because it had no value.</summary>
+    public static SerializerId Placeholder { get; } = new(14);
+
     /// <summary>Whether it is the binary serializer's, for any version.</summary>
     public bool IsBinary => IsVersionOf(Binary);
 
@@ -76,5 +79,9 @@ internal readonly record struct SerializerId(uint Value)
 /// <summary>The serializers with which a provider reads its records.</summary>
 internal interface IRecordSerializers
 {
+    /// <inheritdoc cref="RaftStateRecord.GetStored"/>
+    T? ReadStored<T>(RaftStateRecord record);
+
+    /// <summary>The state as the class that its grain declares, or as the one in which it is stored.</summary>
     T? Read<T>(RaftStateRecord record);
 }

@@ -180,7 +180,7 @@ internal sealed class RaftGrainStorage(
             && !(attachment is { FollowsInDoubt: true } && expectation.AcceptsAbsence);
         var deletes = mayDelete && attachment is not { HasStagedData: true };
         var kind = deletes ? GrainCommandKind.Delete : GrainCommandKind.Clear;
-        var command = new GrainCommand(kind, location, OperationIds.Next(), expectation);
+        var command = new GrainCommand(kind, location, OperationIds.NextClearOf(state), expectation);
         if (attachment is not null)
         {
             await attachment.PrepareAsync(command, cancellationToken);

@@ -425,7 +425,7 @@ internal sealed class StateCommand : IRemoteCommand
         await session.ConfirmAsync(
             $"The state {Describe(state)} will be deleted on all replicas. Only a backup can bring it back, with "
                 + "'orleans-raft state restore'.",
-            "If the grain is active, it keeps its copy in memory, and its next write fails with a conflict."
+            "If the grain is active, it is deactivated, so that it starts without the state."
         );
         return session.Show(
             await session.Client.PostAsync("state/clear", ("id", state.Text("id")), ("etag", state.Text("etag"))),

@@ -119,7 +119,7 @@ const clear = (view, state) => confirm(view, {
   title: 'Clear this state?',
   text: [
     `The state “${visible(state.name)}” of ${visible(state.grain)} is deleted on all replicas. Only a backup can bring it back, with the command “orleans-raft state restore”.`,
-    'If the grain is active, it keeps its copy in memory, and its next write fails with a conflict.',
+    'If the grain is active, it is deactivated, so that it starts without the state.',
   ],
   phrase: 'clear',
   verb: 'Clear',

@@ -84,6 +84,10 @@ internal static class ImportRun
         }
     }
 
+    /// <summary>Whether an item with this outcome is stored.</summary>
+    public static bool IsWritten(this ImportOutcome outcome) =>
+        outcome is ImportOutcome.Written or ImportOutcome.Restored or ImportOutcome.WrittenUntraced;
+
     /// <summary>The counts with one more item.</summary>
     public static RaftImportProgress Add(RaftImportProgress counts, ImportOutcome outcome) =>
         Count(counts with { Read = counts.Read + 1 }, outcome);

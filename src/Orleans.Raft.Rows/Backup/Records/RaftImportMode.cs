@@ -17,8 +17,7 @@ public enum RaftImportMode
     KeepCleared,
 
     /// <summary>
-    /// Writes all states, also over those that exist. A grain that is active meanwhile gets an error at its next write,
-    /// an <see cref="Orleans.Storage.InconsistentStateException"/>.
+    /// Writes all states, also over those that exist. Of several rows for one state, the last one stays.
     /// </summary>
     Replace,
 

@@ -9,8 +9,6 @@ using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Unique;
 using Orleans.Raft.Wire;
-using Orleans.Storage;
-using Orleans.Transactions;
 
 namespace Orleans.Raft.Storage.Erasure;
 
@@ -27,12 +25,10 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
     private readonly GroupRouter _router = services.GetRequiredKeyedService<GroupRouter>(provider);
-    private readonly GrainKeys _keys = new(services);
+    private readonly StateAccess _states = new(provider, services);
     private readonly TimeProvider _time = SiloTime.Of(services);
 
     public string Name => provider;
-
-    private IGrainStorage Storage => services.GetRequiredKeyedService<IGrainStorage>(provider);
 
     /// <summary>For how long its groups keep the key of a cleared state at most; null if that has no limit.</summary>
     public TimeSpan? KeyRetention { get; init; }
@@ -56,7 +52,7 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
         RequireWhole();
         var owners = await _router.OwnersAsync(cancellationToken);
         var range = new StateRange(target.GrainType, target.Key);
-        await foreach (var (group, item) in range.ReadAsync(owners, PageBytes, Current, cancellationToken))
+        await foreach (var (_, item) in range.ReadAsync(owners, PageBytes, Current, cancellationToken))
         {
             if (
                 RecordKey.TryParse(item.Key.Span, out var grain, out var name)
@@ -65,7 +61,7 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
                 && grain.Type != ProviderOutbox.Subscriptions
             )
             {
-                yield return new(grain, token => ClearAsync(group, item, new(grain, name), token));
+                yield return new(grain, token => _states.TryClearAsync(new(grain, name), item.Record, token));
             }
         }
     }
@@ -137,57 +133,6 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
                 var page = await group.ReadAsync(sweep.Query, Current, cancellationToken);
                 hasMore = await sweep.StepAsync(UniqueRows.DecodeAnswer(group.Id, page), cancellationToken);
             }
-        }
-    }
-
-    // False if the state has changed, or first had to be settled.
-    private async Task<bool> ClearAsync(RaftGroupId group, KeyedRecord item, RaftStateId id, CancellationToken token)
-    {
-        var etag = item.Record.Version.ToString();
-        var grainClass = _keys.ClassOf($"{id.GrainId.Type}");
-        var stored = StoredClass.Of(DeclaredStates.StoredClassOf(grainClass, id.StateName, provider, services));
-        if (stored is not { IsTransactional: true })
-        {
-            return await ClearAsync<int>(id, etag, token);
-        }
-
-        var records = new StateRecords(_router, services.GetRequiredKeyedService<StateSerializers>(provider));
-        var value = stored.Read((await records.ToRecordAsync(group, item, Current, token))!);
-        if (value is null || stored.IsSettled(value))
-        {
-            // The provider keeps the tombstone of this class, whatever its options say.
-            return await ClearAsync<TransactionalStateRecord<object>>(id, etag, token);
-        }
-
-        // Other grains may need the record to learn an outcome (docs/safety/data.md#settled-transactions).
-        var limit = Deadline.After(WaitLimit, _time);
-        do
-        {
-            await services.GetRequiredService<ITransactionSettler>().SettleAsync(id, token);
-            if (await stored.ReadAsync(Storage, id, token) is not { } latest || stored.IsSettled(latest))
-            {
-                return false;
-            }
-        } while (await limit.TryPauseAsync(Pause, token));
-        throw new RaftUnavailableException($"A transaction of a grain of the type '{id.GrainId.Type}' is still open.");
-    }
-
-    // Through the provider, so that the change feed publishes the clear.
-    private async Task<bool> ClearAsync<T>(RaftStateId id, string etag, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await Storage.ClearStateAsync(
-                id.StateName,
-                id.GrainId,
-                new GrainState<T> { ETag = etag },
-                cancellationToken
-            );
-            return true;
-        }
-        catch (InconsistentStateException)
-        {
-            return false;
         }
     }
 }

@@ -14,7 +14,7 @@ namespace Orleans.Raft.Storage.Feed;
 /// states that the <see cref="FeedRows"/> name. When its group has been split, it forks. The groups know nothing of
 /// their consumers.
 /// </remarks>
-internal sealed class FeedReader(GroupRouter router, StateRecords records, TimeSpan retention, TimeProvider time)
+internal sealed class FeedReader(GroupRouter router, StateAccess states, TimeSpan retention, TimeProvider time)
 {
     private const int ParallelParts = 8;
     private const int ParallelReads = 16;
@@ -223,13 +223,13 @@ internal sealed class FeedReader(GroupRouter router, StateRecords records, TimeS
         var bytes = await group.ReadAsync(query, Current, cancellationToken);
         _ = SplitCodec.TryUnlabel(ref bytes, out _);
         var page = GrainPage.Decode(group.Id, bytes);
-        foreach (var item in page.Records)
+        var stored = page
+            .Records.ToAsyncEnumerable()
+            .Select((item, token) => states.Records.ToRecordAsync(group.Id, item, Current, token))
+            .OfType<RaftStateRecord>();
+        await foreach (var record in states.SettleAllAsync(stored, cancellationToken))
         {
-            step.Add(
-                await records.ToRecordAsync(group.Id, item, Current, cancellationToken) is { } record
-                    ? new(record.GrainId, record.StateName, record)
-                    : null
-            );
+            step.Add(new(record.GrainId, record.StateName, record));
         }
 
         return page;
@@ -252,11 +252,7 @@ internal sealed class FeedReader(GroupRouter router, StateRecords records, TimeS
                 return null;
             }
 
-            var location = await router.LocateAsync(grain, name, cancellationToken);
-            var record = await router.ReadAsync(location, Current, cancellationToken) is { Exists: true } found
-                ? await records.ToRecordAsync(location.Group.Id, new(key.Memory, found), Current, cancellationToken)
-                : null;
-            return new(grain, name, record);
+            return new(grain, name, await states.ReadAsync(new(grain, name), Current, cancellationToken));
         }
     }
 

@@ -92,7 +92,11 @@ internal static class StateBatches
             var answer = await batch.SendAsync(cancellationToken);
             foreach (var (within, (place, fence)) in batch.States.Index())
             {
-                outcomes[place] = import.OutcomeOf(StateBatchCommand.ResultOf(answer, within), fence);
+                outcomes[place] = import.OutcomeOf(
+                    states[place].Record,
+                    StateBatchCommand.ResultOf(answer, within),
+                    fence
+                );
             }
         }
     }

@@ -17,15 +17,19 @@ namespace Orleans.Raft.Storage.Import;
 /// </remarks>
 /// <param name="provider">The Raft provider's name.</param>
 /// <param name="options">Its options.</param>
+/// <param name="serializers">Its serializers.</param>
 /// <param name="classOf">The class of a grain type; null if this silo does not have it.</param>
 /// <param name="logger">Is told of an import that finds nothing.</param>
 internal sealed partial class StateCopier(
     string provider,
     RaftGrainStorageOptions options,
+    StateSerializers serializers,
     Func<GrainType, Type?> classOf,
     ILogger logger
 ) : ICheckedSerializer
 {
+    private const int DeactivatedAtOnce = 256;
+
     private const string DeclareTransient =
         $"If a member is not meant to be stored, add its name to {nameof(RaftGrainStorageOptions)}."
         + $"{nameof(RaftGrainStorageOptions.TransientMembers)}.";
@@ -41,7 +45,18 @@ internal sealed partial class StateCopier(
     {
         var stateName = source.StateName;
         var doubts = new ConcurrentDictionary<GrainType, string?>();
-        var counts = await ImportRun.RunAsync(grains, CopyAsync, progress, cancellationToken);
+        var access = target.Import.Access!;
+        var written = new ConcurrentQueue<GrainId>();
+        RaftImportProgress counts;
+        try
+        {
+            counts = await ImportRun.RunAsync(grains, CopyAsync, progress, cancellationToken);
+        }
+        finally
+        {
+            await access.DeactivateAsync(Take(written), CancellationToken.None);
+        }
+
         if (counts.Read > 0 && counts.Absent == counts.Read)
         {
             if (doubts.Values.FirstOrDefault(static doubt => doubt is not null) is { } doubt)
@@ -58,9 +73,6 @@ internal sealed partial class StateCopier(
         {
             if (!doubts.ContainsKey(grain.Type))
             {
-                DeclaredStates
-                    .WrapperOf(classOf(grain.Type), stateName, provider)
-                    ?.RequireReadableAs(typeof(T), grain, stateName);
                 doubts[grain.Type] = CheckName(grain.Type, stateName);
             }
 
@@ -70,16 +82,28 @@ internal sealed partial class StateCopier(
                 return ImportOutcome.Erased;
             }
 
-            var state = new GrainState<T>();
-            await source.Storage.ReadStateAsync(stateName, grain, state, stopping);
-            if (!state.RecordExists)
+            var id = new RaftStateId(grain, stateName);
+            var type = ClassOf<T>(id);
+            var (state, exists) = await type.ReadAsync(source.Storage, id, stopping);
+            if (!exists)
             {
                 return ImportOutcome.Absent;
             }
 
-            var writer = target.Writer.For<T>();
-            var payload = Serialize(state.State, writer, $"'{stateName}' of grain {grain}");
-            return await target.Import.WriteAsync(new(grain, stateName, writer.SerializerId, payload), stopping);
+            var writer = target.Writer.For(type.Type);
+            var payload = type.Serialize(this, state, writer, $"{id}");
+            var outcome = await target.Import.WriteAsync(new(grain, stateName, writer.SerializerId, payload), stopping);
+            if (outcome.IsWritten())
+            {
+                written.Enqueue(grain);
+            }
+
+            if (written.Count >= DeactivatedAtOnce)
+            {
+                await access.DeactivateAsync(Take(written), CancellationToken.None);
+            }
+
+            return outcome;
         }
     }
 
@@ -113,15 +137,14 @@ internal sealed partial class StateCopier(
 
         async Task<ImportOutcome> WriteAsync(RaftStateRecord record, CancellationToken stopping)
         {
-            // The target accepts a write only with its own ETag.
-            var state = await ReadAsync(record.GrainId, stopping);
-            state.State = record.GetState<T>();
-            await storage.WriteStateAsync(name, record.GrainId, state, stopping);
-            var copy = (await ReadAsync(record.GrainId, stopping)).State;
+            var id = new RaftStateId(record.GrainId, name);
+            var stored = ClassOf<T>(id);
+            await stored.ReplaceAsync(storage, id, record, stopping);
+            var (copy, _) = await stored.ReadAsync(storage, id, stopping);
 
             // Not the object that was written, whose lazy members the target's serializer may have filled.
-            var changed = StateComparison.FindChanged(record.GetState<T>(), copy, options.TransientMembers);
-            return changed is { Count: > 0 } ? throw Lost(name, record.GrainId, changed.Keys) : ImportOutcome.Written;
+            var changed = stored.FindChanged(record, copy, options.TransientMembers);
+            return changed is { Count: > 0 } ? throw Lost(name, record.GrainId, changed) : ImportOutcome.Written;
         }
 
         async Task<ImportOutcome> ClearAsync(GrainId grain, CancellationToken stopping)
@@ -131,8 +154,10 @@ internal sealed partial class StateCopier(
                 throw new ArgumentException($"The grain {grain} is not of the type '{type}'.", nameof(imported));
             }
 
+            var id = new RaftStateId(grain, name);
+            var stored = ClassOf<T>(id);
             var exists = await imported.Exists(grain, stopping);
-            if (exists is true || await ReadAsync(grain, stopping) is not { RecordExists: true } state)
+            if (exists is true || !(await stored.ReadAsync(storage, id, stopping)).Exists)
             {
                 return ImportOutcome.Kept;
             }
@@ -142,16 +167,29 @@ internal sealed partial class StateCopier(
                 throw Untraced(name, grain);
             }
 
-            await storage.ClearStateAsync(name, grain, state, stopping);
+            await stored.ReplaceAsync(storage, id, record: null, stopping);
             return ImportOutcome.Cleared;
         }
+    }
 
-        async Task<GrainState<T>> ReadAsync(GrainId grain, CancellationToken stopping)
+    private static List<GrainId> Take(ConcurrentQueue<GrainId> grains)
+    {
+        var taken = new List<GrainId>();
+        while (grains.TryDequeue(out var grain))
         {
-            var state = new GrainState<T>();
-            await storage.ReadStateAsync(name, grain, state, stopping);
-            return state;
+            taken.Add(grain);
         }
+
+        return taken;
+    }
+
+    // A caller may name the class that the grain declares, but both storages have the one that Orleans wraps around it.
+    private CopiedClass ClassOf<T>(RaftStateId id)
+    {
+        var wrapper = serializers.WrapperOf(id.GrainId.Type, id.StateName);
+        var stored = wrapper?.StoredClassOf(typeof(T)) ?? typeof(T);
+        wrapper?.RequireReadableAs(stored, id.GrainId, id.StateName);
+        return CopiedClass.Of(stored);
     }
 
     private static RaftException Lost(string name, GrainId grain, IEnumerable<string> members) =>

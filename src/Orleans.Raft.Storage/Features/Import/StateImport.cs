@@ -26,6 +26,9 @@ internal sealed class StateImport(
     /// </summary>
     public Func<Task>? BeforeReviving { get; init; }
 
+    /// <summary>Null in the restore of a cluster, whose records replace others as they are.</summary>
+    public StateAccess? Access { get; init; }
+
     /// <summary>Whether it stores a state although another one has its value in a unique index.</summary>
     public bool IsRestore { get; init; }
 
@@ -56,16 +59,14 @@ internal sealed class StateImport(
     /// </summary>
     public ulong FenceOf(StateLocation location) => mode is RaftImportMode.KeepCleared ? 0 : Fences.Of(location);
 
-    /// <summary>
-    /// What an attempt to insert a state means; null if the mode lets the state replace what was found.
-    /// </summary>
-    public ImportOutcome? OutcomeOf(BatchResult result, ulong fence) =>
+    /// <summary>What a batch's attempt to insert a state means; null if the state needs a command of its own.</summary>
+    public ImportOutcome? OutcomeOf(RaftStateRecord state, BatchResult result, ulong fence) =>
         result switch
         {
-            BatchResult.Stored when mode is RaftImportMode.AddMissing && fence != 0 => ImportOutcome.WrittenUntraced,
-            BatchResult.Stored => ImportOutcome.Written,
-            BatchResult.Exists when mode is not RaftImportMode.Replace => ImportOutcome.Kept,
-            BatchResult.Cleared when KeepsCleared => ImportOutcome.Cleared,
+            BatchResult.Stored => OutcomeOfInsert(fence),
+
+            // A batch tells neither a placeholder from a cleared state, nor whether a record has a committed value.
+            BatchResult.Exists when Access?.IsTransactional(IdOf(state)) is not true => OutcomeOf(StatePresence.Exists),
             _ => null,
         };
 
@@ -73,12 +74,9 @@ internal sealed class StateImport(
     public async Task<ImportOutcome> PredictAsync(RaftStateRecord state, CancellationToken cancellationToken)
     {
         var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
-        return await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken) switch
-        {
-            null => ImportOutcome.Written,
-            { Exists: true } => OutcomeOf(BatchResult.Exists, fence: 0) ?? ImportOutcome.Written,
-            _ => OutcomeOf(BatchResult.Cleared, fence: 0) ?? ImportOutcome.Restored,
-        };
+        var stored = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
+        var presence = (await FindAsync(IdOf(state), stored, replaces: false, cancellationToken)).Presence;
+        return OutcomeOf(presence) ?? OutcomeOfReplacing(presence);
     }
 
     /// <summary>The command that writes a state if it has no record.</summary>
@@ -124,35 +122,79 @@ internal sealed class StateImport(
             {
                 case { Result: GrainResult.Written }:
                 case { Result: GrainResult.Conflict, Record: { } ours } when ours.Operation == command.Operation:
-                    return written is ImportOutcome.Restored ? written : OutcomeOf(BatchResult.Stored, fence)!.Value;
-                case { Result: GrainResult.Conflict, Record.Exists: true }
-                    when mode is not RaftImportMode.Replace && (mayReplace is null || !await mayReplace()):
-                    return ImportOutcome.Kept;
-                case { Result: GrainResult.Conflict, Record.Exists: false } when KeepsCleared:
-                    return ImportOutcome.Cleared;
+                    return written is ImportOutcome.Restored ? written : OutcomeOfInsert(fence);
                 case { Result: GrainResult.Fenced } when mode is RaftImportMode.KeepCleared:
                     return ImportOutcome.Untraced;
                 case { Result: GrainResult.Fenced }:
                     Fences.Learn(location, answer.Fence);
-                    break;
-                case { Result: GrainResult.Conflict } when attempt < ImportRun.MaxAttempts:
-                    // The next attempt expects the record that was found, or no record if it was deleted meanwhile.
-                    written = answer.Record is { Exists: false } ? ImportOutcome.Restored : ImportOutcome.Written;
-                    command = command with
-                    {
-                        Precondition = answer.Record is { } found
-                            ? WritePrecondition.Exactly(found.Version)
-                            : WritePrecondition.Absent,
-                    };
-                    break;
-                default:
-                    answer.RequireDeclared(new(state.GrainId, state.StateName));
+                    continue;
+                case { Result: not GrainResult.Conflict }:
+                    answer.RequireDeclared(IdOf(state));
                     throw new RaftException(
-                        $"Group {location.Group.Id} answered {answer.Result} to the import of state "
-                            + $"'{state.StateName}' of grain {state.GrainId}, at attempt {attempt}."
+                        $"Group {location.Group.Id} answered {answer.Result} to the import of state {IdOf(state)}."
                     );
             }
+
+            var found = await FindAsync(IdOf(state), answer.Record, mode is RaftImportMode.Replace, cancellationToken);
+            if (OutcomeOf(found.Presence) is { } skipped && !await MayReplaceAsync(found))
+            {
+                return skipped;
+            }
+
+            if (attempt >= ImportRun.MaxAttempts)
+            {
+                throw new RaftException(
+                    $"The state {found.Id} kept changing during {attempt} attempts to import it. Import it again when "
+                        + "its grain is less busy."
+                );
+            }
+
+            // The next attempt expects the record that was found, or no record if it was deleted meanwhile.
+            written = OutcomeOfReplacing(found.Presence);
+            command = command with { Precondition = found.Precondition };
         }
+    }
+
+    private static RaftStateId IdOf(RaftStateRecord state) => new(state.GrainId, state.StateName);
+
+    private static ImportOutcome OutcomeOfReplacing(StatePresence presence) =>
+        presence is StatePresence.Cleared ? ImportOutcome.Restored : ImportOutcome.Written;
+
+    private ImportOutcome OutcomeOfInsert(ulong fence) =>
+        mode is RaftImportMode.AddMissing && fence != 0 ? ImportOutcome.WrittenUntraced : ImportOutcome.Written;
+
+    // Null if the mode lets the state replace what was found. A placeholder may stand where a tombstone was purged.
+    private ImportOutcome? OutcomeOf(StatePresence presence) =>
+        presence switch
+        {
+            StatePresence.Exists when mode is not RaftImportMode.Replace => ImportOutcome.Kept,
+            StatePresence.Cleared when KeepsCleared => ImportOutcome.Cleared,
+            StatePresence.Placeholder when mode is RaftImportMode.KeepCleared => ImportOutcome.Untraced,
+            _ => null,
+        };
+
+    private async Task<bool> MayReplaceAsync(FoundState found) =>
+        found.Presence is StatePresence.Exists && mayReplace is not null && await mayReplace();
+
+    private async Task<FoundState> FindAsync(
+        RaftStateId id,
+        GrainRecord? stored,
+        bool replaces,
+        CancellationToken cancellationToken
+    )
+    {
+        if (Access is null || stored is not { Exists: true } || !Access.IsTransactional(id))
+        {
+            return FoundState.Of(id, stored);
+        }
+
+        // A state that is kept need not come to rest.
+        if (!replaces && await Access.ReadAsync(id, RaftReadOptions.Linearizable, cancellationToken) is not null)
+        {
+            return FoundState.Of(id, stored);
+        }
+
+        return await Access.ReadForChangeAsync(id, cancellationToken);
     }
 
     private Task<GrainAnswer> SendAsync(

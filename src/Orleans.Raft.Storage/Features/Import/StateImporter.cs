@@ -18,10 +18,15 @@ internal sealed class ImportRow(long number, GrainId grain, string stateName)
 {
     public long Number => number;
 
+    public RaftStateId Id => new(grain, stateName);
+
     public RaftStateRecord? Record { get; init; }
 
     /// <summary>Null until the row is decided.</summary>
     public ImportOutcome? Outcome { get; set; }
+
+    /// <summary>Whether it was written, or its chunk has failed before that was known.</summary>
+    public bool MayBeWritten => Outcome?.IsWritten() ?? true;
 
     private string? Error { get; set; }
 
@@ -95,6 +100,8 @@ internal sealed class StateImporter(
     private readonly TimeProvider _time = SiloTime.Of(services);
     private readonly ConcurrentDictionary<GrainType, ImportedClass[]> _classes = new();
 
+    private StateAccess Access => field ??= new(provider, services);
+
     private UniqueImports Unique => field ??= services.GetRequiredKeyedService<UniqueImports>(provider);
 
     /// <inheritdoc cref="ImportedClass.AllOf"/>
@@ -153,13 +160,15 @@ internal sealed class StateImporter(
         var refused = new List<RaftSkippedState>();
         RaftImportProgress counts = default;
         await ChunkPipeline.RunAsync(
-            ChunkPipeline.ChunksAsync(
-                UntilFailureAsync(rows, run, cancellationToken),
-                static row => row.Record,
-                ChunkRows,
-                cancellationToken
-            ),
-            (chunk, turn, stopping) => DecideAsync(chunk, run, turn, stopping),
+            ChunkPipeline
+                .ChunksAsync(
+                    UntilFailureAsync(rows, run, cancellationToken),
+                    static row => row.Record,
+                    ChunkRows,
+                    cancellationToken
+                )
+                .Select(run.Order.Enter),
+            (chunk, turn, stopping) => WriteAsync(chunk, run, turn, stopping),
             ReportAsync,
             MaxChunks,
             cancellationToken
@@ -219,6 +228,26 @@ internal sealed class StateImporter(
     private ImportedClass? FindClass(GrainType type, string stateName) =>
         Array.Find(ClassesOf(type), one => one.StateName == stateName && one.Provider == provider);
 
+    private async Task WriteAsync(List<ImportRow> chunk, Run run, ChunkTurn turn, CancellationToken stopping)
+    {
+        await run.Order.WaitAsync(chunk, stopping);
+        try
+        {
+            await DecideAsync(chunk, run, turn, stopping);
+        }
+        finally
+        {
+            // Also after a failure, since a repetition of the import may keep the states that this run has written.
+            var changed = chunk.Where(static row => row.MayBeWritten).Select(static row => row.Id.GrainId);
+            if (!run.Options.DryRun)
+            {
+                await Access.DeactivateAsync(changed.Distinct(), CancellationToken.None);
+            }
+        }
+
+        run.Order.Leave(chunk);
+    }
+
     private async Task DecideAsync(List<ImportRow> chunk, Run run, ChunkTurn turn, CancellationToken stopping)
     {
         var erased = await ErasedKeysAsync(run, stopping);
@@ -240,21 +269,31 @@ internal sealed class StateImporter(
         // A backing storage takes one call for each state, so batches would only time out before it.
         if (!run.Options.DryRun && storage.BackingStorageName is null)
         {
-            var states = open.ConvertAll(static one => one.State);
+            var first = open.DistinctBy(static one => one.Row.Id).ToList();
+            var states = first.ConvertAll(static one => one.State);
             var outcomes = await StateBatches.ImportAsync(parts.Router, ImportOf(run, default), states, turn, stopping);
-            foreach (var ((row, _), outcome) in open.Zip(outcomes))
+            foreach (var ((row, _), outcome) in first.Zip(outcomes))
             {
                 row.Outcome = outcome;
             }
         }
 
-        await ImportRun.RunAsync(
-            open.Where(static one => one.Row.Outcome is null).ToAsyncEnumerable(),
-            async (one, token) => (one.Row.Outcome = await DecideAloneAsync(one.Row, one.State, run, token)).Value,
-            progress: null,
-            stopping,
-            ParallelRows
-        );
+        // The rows of one state are written one after another, so that the last one stays if they replace each other.
+        var alone = open.Where(static one => one.Row.Outcome is null).GroupBy(static one => one.Row.Id);
+        await ImportRun.RunAsync(alone.ToAsyncEnumerable(), DecideInOrderAsync, progress: null, stopping, ParallelRows);
+
+        async Task<ImportOutcome> DecideInOrderAsync(
+            IEnumerable<(ImportRow Row, RestoredState State)> rows,
+            CancellationToken token
+        )
+        {
+            foreach (var (row, state) in rows)
+            {
+                row.Outcome ??= await DecideAloneAsync(row, state, run, token);
+            }
+
+            return rows.Last().Row.Outcome!.Value;
+        }
     }
 
     // The row's index keys; null if it is refused.
@@ -328,7 +367,7 @@ internal sealed class StateImporter(
     }
 
     private StateImport ImportOf(Run run, ReadOnlyMemory<byte> indexKeys) =>
-        new(parts.Router, Unique, storage.MaxStateSize, run.Options.Mode) { IndexKeys = indexKeys };
+        new(parts.Router, Unique, storage.MaxStateSize, run.Options.Mode) { IndexKeys = indexKeys, Access = Access };
 
     private Task<ErasedKeys> ErasedKeysAsync(Run run, CancellationToken stopping)
     {
@@ -349,6 +388,8 @@ internal sealed class StateImporter(
     private sealed record Run(RaftImportOptions Options, ImportSource Source, ImportHolds? Holds)
     {
         public Lock Gate { get; } = new();
+
+        public ChunkOrder Order { get; } = new();
 
         public (Task<ErasedKeys> Keys, Deadline Until)? Erased { get; set; }
 

@@ -94,7 +94,7 @@ internal abstract class StateClass
             object? state
         ) => foreign.Serialize((T)state!, writer, $"{id}");
 
-        public override object? Deserialize(RaftStateRecord record) => record.GetState<T>();
+        public override object? Deserialize(RaftStateRecord record) => record.GetStored<T>();
 
         public override object? PassThrough(IGrainStorageSerializer serializer, object? state) =>
             serializer.Deserialize<T>(serializer.Serialize((T)state!));

@@ -166,12 +166,9 @@ internal sealed partial class Participant<T>(
         for (var attempts = 0; attempts < 3; attempts++)
         {
             await LoadedAsync();
-            Guid[] open =
-            [
-                .. from one in _queue
-                where one.Stage is TransactionStage.Voted or TransactionStage.Restored
-                select one.Id,
-            ];
+
+            // Also those without a vote. The feed would not come back to a record in which one commits later.
+            Guid[] open = [.. from one in _queue where one.MayBeStored select one.Id];
             if (!await UntilAsync(() => _isLoaded && !_queue.Exists(one => open.Contains(one.Id))))
             {
                 break;

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
@@ -16,7 +17,7 @@ namespace Orleans.Raft.Storage.Transactions;
 internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage, GroupRouter router)
     where T : class, new()
 {
-    private readonly GrainState<TransactionalStateRecord<T>> _state = new(new());
+    private readonly Holder _state = new();
 
     // Null if the state may be in another storage, as during a move. Then a write serves for everything.
     private readonly IStateOperations? _direct = IStateOperations.Of(storage);
@@ -29,15 +30,22 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
     public async Task<TransactionalStateRecord<T>> LoadAsync()
     {
         await storage.ReadStateAsync(id.StateName, id.GrainId, _state);
-        return _state.State = _state.RecordExists ? _state.State! : TransactionalClass<T>.Create(null, 0);
+        _state.State = _state.RecordExists ? _state.State : TransactionalClass<T>.Create(null, 0);
+        _state.IsPlaceholder = !TransactionalClass<T>.HasHadValue(_state.State) && !await HasTombstoneAsync();
+        return _state.State;
     }
 
     /// <summary>Stores a record, and publishes events with it.</summary>
     public Task WriteAsync(TransactionalStateRecord<T> stored, StagedEvent[] events, WriteOrigin origin) =>
         StoreAsync(async () =>
         {
+            var attachment = AttachmentOf(stored, events, origin);
             _state.State = stored;
-            var attachment = events is [] ? null : OutboxOf().BeginWrite(id, events, origin);
+            if (!_state.IsPlaceholder)
+            {
+                TransactionalClass<T>.RecordClear(stored);
+            }
+
             await (
                 _direct is null ? storage.WriteStateAsync(id.StateName, id.GrainId, _state)
                 : TransactionalClass<T>.IsEmpty(stored) ? _direct.ClearAsync(id, _state, attachment, default)
@@ -46,6 +54,7 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
 
             // A clear has put a new object there, which would count as a value.
             _state.State = stored;
+            _state.IsPlaceholder &= !TransactionalClass<T>.HasHadValue(stored);
         });
 
     /// <summary>
@@ -53,7 +62,7 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
     /// </summary>
     public Task RewriteAsync() =>
         _direct is null || !DoWritesShow
-            ? WriteAsync(_state.State!, [], default)
+            ? WriteAsync(_state.State, [], default)
             : StoreAsync(async () =>
             {
                 var location = await router.LocateAsync(id.GrainId, id.StateName, default);
@@ -76,6 +85,33 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
     {
         var found = await router.ReadAsync(location, RaftReadOptions.Linearizable, default);
         return WritePrecondition.Parse(_state.ETag).Holds(found) ? found : throw Changed();
+    }
+
+    // Whether the state was loaded from the tombstone of a clear. If the record has changed since, no write succeeds.
+    private async Task<bool> HasTombstoneAsync()
+    {
+        if (_direct is null || _state.RecordExists || string.IsNullOrEmpty(_state.ETag))
+        {
+            return false;
+        }
+
+        var location = await router.LocateAsync(id.GrainId, id.StateName, default);
+        return await router.ReadAsync(location, RaftReadOptions.Linearizable, default) is { IsPlaceholder: false };
+    }
+
+    // The change feed gets the changes of the committed value, and none of the writes between them.
+    private EventOperation? AttachmentOf(TransactionalStateRecord<T> stored, StagedEvent[] events, WriteOrigin origin)
+    {
+        var isChange = stored.CommittedSequenceId != _state.State.CommittedSequenceId;
+        var showsAsItIs =
+            TransactionalClass<T>.CommittedOf(stored) is not null || TransactionalClass<T>.IsEmpty(stored);
+        var hasFeed = OutboxAttachments.OutboxOf(storage)?.Options.ChangeFeedProvider is not null;
+        if (hasFeed && !(isChange && showsAsItIs))
+        {
+            return OutboxOf().BeginQuietWrite(id, events, origin, publishesClear: isChange);
+        }
+
+        return events is [] ? null : OutboxOf().BeginWrite(id, events, origin);
     }
 
     private InconsistentStateException Changed() => new($"Another activation or process has changed the state {id}.");
@@ -110,5 +146,17 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
 
             throw;
         }
+    }
+
+    private sealed class Holder : IGrainState<TransactionalStateRecord<T>>, IPlaceholderSource
+    {
+        [AllowNull]
+        public TransactionalStateRecord<T> State { get; set; } = new();
+
+        public string? ETag { get; set; }
+
+        public bool RecordExists { get; set; }
+
+        public bool IsPlaceholder { get; set; }
     }
 }

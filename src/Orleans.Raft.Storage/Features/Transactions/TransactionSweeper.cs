@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Transactions;
 
 /// <summary>
 /// Activates the grains whose transactions have stayed open, as after a crash of all their participants. Otherwise
-/// their events, expiries and unique values would wait until the application happens to call them.
+/// their changes, events, expiries and unique values would wait until the application happens to call them.
 /// </summary>
 internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost host)
     : WorkQueue(host, services.GetSummarizedLog<TransactionSweeper>(), new("transactions", Age / 2))
@@ -42,7 +42,7 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
         return (now - IndexKey.ToInstant(indexKey)).Duration() > Age;
     }
 
-    // A provider that declares a move is no IStateOperations, and publishes no events of transactions.
+    // A provider that declares a move is no IStateOperations, and its groups may not have its states.
     private bool NeedsWalk(RaftGroupId group) =>
         _needsWalk.GetOrAdd(
             group.Name,

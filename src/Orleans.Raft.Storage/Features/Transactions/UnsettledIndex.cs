@@ -1,4 +1,3 @@
-using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
@@ -10,7 +9,7 @@ namespace Orleans.Raft.Storage.Transactions;
 
 /// <summary>
 /// An index of the records that have a prepared change or a commit record, by the time of their last transaction. A
-/// silo declares it by itself for the states that others wait for, so that <see cref="TransactionSweeper"/> finds them.
+/// silo declares it by itself for each transactional state, so that <see cref="TransactionSweeper"/> finds them.
 /// </summary>
 internal sealed class UnsettledIndex<T>(IndexedState target, GrainType grainType)
     : RaftIndex(
@@ -24,6 +23,8 @@ internal sealed class UnsettledIndex<T>(IndexedState target, GrainType grainType
     private static readonly TransactionalClass<T> Stored = new();
 
     internal override IEnumerable<Delegate> Selectors => [];
+
+    internal override bool CountsTowardLimits => false;
 
     internal override byte[][] IndexKeysOf(object state) =>
         Stored.IsSettled(state)
@@ -39,50 +40,55 @@ internal static class UnsettledIndex
     /// <summary>How the names of these indexes begin.</summary>
     public const string Prefix = "transactions:";
 
-    /// <summary>Those for the transactional states that have an outbox, an expiry or unique values.</summary>
+    /// <summary>Those for the transactional states that the silo's classes show in a provider.</summary>
     /// <param name="provider">The provider's name.</param>
-    /// <param name="declared">The application's indexes.</param>
+    /// <param name="declared">The application's indexes, which may name generic classes with their arguments.</param>
     /// <param name="services">The silo's services.</param>
     public static IEnumerable<RaftIndex> For(string provider, DeclaredIndexes declared, IServiceProvider services)
     {
+        if (!IsSwept(provider, services))
+        {
+            return [];
+        }
+
         var indexed =
             from index in declared.All
-            where
-                index.Wrapper is { IsTransactional: true } && (index.Lifetime is not null || index.Declaration.IsUnique)
+            where index.Wrapper is { IsTransactional: true }
             select (index.GrainType, index.Declaration.Target);
-        var publishing =
+        var shown =
             from grain in ClassesOf(services)
             where !grain.ContainsGenericParameters
-            from state in PublishingStatesOf(grain, provider)
+            from state in StatesOf(grain, provider)
             let type = DeclaredIndexes.TypeOf(grain, services)
             select (GrainType: type, Target: new IndexedState(grain, type, state.Name, state.Type));
         return indexed
-            .Concat(publishing)
+            .Concat(shown)
             .DistinctBy(static one => (one.GrainType, one.Target.StateName))
             .Select(static one => Create(one.Target, one.GrainType));
     }
 
-    /// <summary>Whether a generic class has such an outbox. A silo can't know all its grain types in advance.</summary>
+    /// <summary>Whether a generic class has such a state. A silo can't know all its grain types in advance.</summary>
     public static bool IsLacking(string provider, IServiceProvider services) =>
-        ClassesOf(services).Any(grain => grain.ContainsGenericParameters && PublishingStatesOf(grain, provider).Any());
+        ClassesOf(services).Any(grain => grain.ContainsGenericParameters && StatesOf(grain, provider).Any())
+        && IsSwept(provider, services);
 
     /// <summary>The index that a state of a generic class would need; null if it needs none.</summary>
     public static DeclaredIndex? LackingFor(string provider, Type? grain, GrainType type, string stateName) =>
         grain is { IsConstructedGenericType: true }
-        && PublishingStatesOf(grain, provider).FirstOrDefault(one => one.Name == stateName) is { } state
+        && StatesOf(grain, provider).FirstOrDefault(one => one.Name == stateName) is { } state
             ? new(Create(new(grain, type, stateName, state.Type), type), type)
             : null;
+
+    // Orleans' UseTransactions adds the clock.
+    private static bool IsSwept(string provider, IServiceProvider services) =>
+        services.GetService<IClock>() is not null
+        && services.GetRequiredService<ITransactionSettler>().Serves(provider);
 
     private static IEnumerable<Type> ClassesOf(IServiceProvider services) =>
         services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? [];
 
-    private static IEnumerable<DeclaredStates.Shown> PublishingStatesOf(Type grain, string provider) =>
-        from parameter in DeclaredStates.ParametersOf(grain)
-        let outbox = parameter.GetCustomAttribute<RaftOutboxAttribute>()
-        where outbox is not null
-        from state in DeclaredStates.StatesOf(grain)
-        where state.IsTransactional && state.Provider == provider && state.Name == outbox.StateName
-        select state;
+    private static IEnumerable<DeclaredStates.Shown> StatesOf(Type grain, string provider) =>
+        DeclaredStates.StatesOf(grain).Where(state => state.IsTransactional && state.Provider == provider);
 
     private static RaftIndex Create(IndexedState target, GrainType type) =>
         (RaftIndex)Activator.CreateInstance(typeof(UnsettledIndex<>).MakeGenericType(target.StateType), target, type)!;

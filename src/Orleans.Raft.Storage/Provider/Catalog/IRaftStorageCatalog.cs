@@ -24,7 +24,8 @@ public interface IRaftStorageCatalog
     /// <summary>
     /// Streams all existing states, sorted by grain type, state name and grain key (bytes). Each page of a group is
     /// read linearizably, so what was acknowledged before the call and not changed since is there; pages are read one
-    /// after another, so a concurrent change may or may not be seen.
+    /// after another, so a concurrent change may or may not be seen. The grain of a state with an open transaction is
+    /// first called to finish that.
     /// </summary>
     /// <param name="options">How fresh each page must be.</param>
     /// <param name="cancellationToken">Ends the stream.</param>
@@ -49,7 +50,8 @@ public interface IRaftStorageCatalog
 
     /// <summary>
     /// Streams all existing states, each group's as of one index. That index covers every write acknowledged before the
-    /// group's first state was requested; later writes are not seen. Groups come one after another, each sorted by
+    /// group's first state was requested; later writes are seen only in a state that had an open transaction.
+    /// Groups come one after another, each sorted by
     /// grain type, state name and grain key. Two pages are held in memory. One replica keeps a view of the group open
     /// until the group's last page is read or the enumerator is disposed, even if the caller is slow.
     /// </summary>
@@ -165,7 +167,7 @@ public interface IRaftStorageCatalog
     );
 
     /// <summary>
-    /// Writes objects as the states of grains, in batches and without activating the grains. By default it writes
+    /// Writes objects as the states of grains, in batches, and deactivates the grains that are active. By default it writes
     /// absent states, overwrites none, and leaves out those that are known to be cleared or erased.
     /// </summary>
     /// <typeparam name="T">Type of the state, as the grain declares it, also if that is transactional or event-sourced.

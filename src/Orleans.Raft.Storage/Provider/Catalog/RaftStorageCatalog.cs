@@ -35,6 +35,9 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Is paused by a restore; null if the provider declares no expiry.</summary>
     public StateExpiry? Expiry { get; init; }
 
+    /// <summary>Gives the states as their grains would see them.</summary>
+    public required StateAccess Access { get; init; }
+
     /// <summary>Copies states from and to other kinds of grain storage.</summary>
     public required StateCopier Foreign { get; init; }
 
@@ -56,7 +59,6 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Throws while a move leaves states in another grain storage.</summary>
     public required Action RequireWhole { get; init; }
 
-    private readonly StateRecords _records = new(router, serializers);
     private readonly PurgeHolds _holds = new(router, time);
 
     /// <inheritdoc/>
@@ -73,20 +75,26 @@ internal sealed class RaftStorageCatalog(
     ) => ReadAllAsync(grainType: null, keyPrefix: null, options, cancellationToken);
 
     /// <inheritdoc/>
-    public async IAsyncEnumerable<RaftStateRecord> ReadAllAsync(
+    public IAsyncEnumerable<RaftStateRecord> ReadAllAsync(
         GrainType? grainType,
         string? keyPrefix,
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    ) => Access.SettleAllAsync(ReadStoredAsync(RangeOf(grainType, keyPrefix), options, default), cancellationToken);
+
+    /// <summary>Lists the records as they are stored, without settling their transactions.</summary>
+    public async IAsyncEnumerable<RaftStateRecord> ReadStoredAsync(
+        StateRange range,
         RaftReadOptions options,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
         var owners = await router.OwnersAsync(cancellationToken);
         RequireWhole();
-        var listing = RangeOf(grainType, keyPrefix)
-            .ReadAsync(owners, Platform.Current.Limit(PageBytes), options, cancellationToken);
+        var listing = range.ReadAsync(owners, Platform.Current.Limit(PageBytes), options, cancellationToken);
         await foreach (var (group, item) in listing)
         {
-            if (await _records.ToRecordAsync(group, item, options, cancellationToken) is { } record)
+            if (await Access.Records.ToRecordAsync(group, item, options, cancellationToken) is { } record)
             {
                 yield return record;
             }
@@ -227,18 +235,7 @@ internal sealed class RaftStorageCatalog(
         string stateName,
         RaftReadOptions options,
         CancellationToken cancellationToken
-    )
-    {
-        var location = await router.LocateAsync(grainId, stateName, cancellationToken);
-        return await router.ReadAsync(location, options, cancellationToken) is { Exists: true } record
-            ? await _records.ToRecordAsync(
-                location.Group.Id,
-                new KeyedRecord(location.Key, record),
-                options,
-                cancellationToken
-            )
-            : null;
-    }
+    ) => await Access.ReadAsync(new(grainId, stateName), options, cancellationToken);
 
     /// <inheritdoc/>
     public async Task<RaftImportProgress> ImportAsync<T>(
@@ -257,7 +254,11 @@ internal sealed class RaftStorageCatalog(
 
         // A copy that is run again must not bring back what the grains here have cleared since.
         var holds = await ImportHolds.BeginAsync(_holds, cancellationToken);
-        var import = new StateImport(router, Unique, maxStateSize, RaftImportMode.AddMissing) { Holds = holds };
+        var import = new StateImport(router, Unique, maxStateSize, RaftImportMode.AddMissing)
+        {
+            Holds = holds,
+            Access = Access,
+        };
         var counts = await Foreign.ImportAsync<T>(
             (source, stateName),
             grains,
@@ -293,9 +294,18 @@ internal sealed class RaftStorageCatalog(
         // Null if not even the record of a clear is there.
         async Task<bool?> ExistsAsync(GrainId grain, CancellationToken stopping)
         {
-            var location = await router.LocateAsync(grain, stateName, stopping);
-            var record = await router.ReadAsync(location, RaftReadOptions.Linearizable, stopping);
-            return record?.Exists ?? (clearUntraced ? false : null);
+            var id = new RaftStateId(grain, stateName);
+            if (await Access.ReadAsync(id, RaftReadOptions.Linearizable, stopping) is not null)
+            {
+                return true;
+            }
+
+            return (await Access.ReadForChangeAsync(id, stopping)).Presence switch
+            {
+                StatePresence.Exists => true,
+                StatePresence.Cleared => false,
+                StatePresence.Absent or StatePresence.Placeholder => clearUntraced ? false : null,
+            };
         }
     }
 
@@ -406,7 +416,10 @@ internal sealed class RaftStorageCatalog(
                     .OneAheadAsync()
             )
             {
-                var records = await ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
+                var stored = await ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
+                var records = await Access
+                    .SettleAllAsync(stored.ToAsyncEnumerable(), cancellationToken)
+                    .ToListAsync(cancellationToken);
                 yield return new BarrierViewPage(records, page.Index, page.Page.IsLast)
                 {
                     Metadata = HistoryStore.FindIn(page.Page.Records),
@@ -415,7 +428,7 @@ internal sealed class RaftStorageCatalog(
         }
     }
 
-    /// <summary>The grain states of an exported page.</summary>
+    /// <summary>The records of an exported page, as they are stored.</summary>
     internal async ValueTask<List<RaftStateRecord>> ToRecordsAsync(
         RaftGroupId group,
         IReadOnlyList<KeyedRecord> page,
@@ -426,7 +439,8 @@ internal sealed class RaftStorageCatalog(
         foreach (var item in page)
         {
             if (
-                await _records.ToRecordAsync(group, item, RaftReadOptions.Linearizable, cancellationToken) is { } record
+                await Access.Records.ToRecordAsync(group, item, RaftReadOptions.Linearizable, cancellationToken) is
+                { } record
             )
             {
                 records.Add(record);

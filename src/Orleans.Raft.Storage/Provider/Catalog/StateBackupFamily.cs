@@ -236,7 +236,7 @@ internal sealed class StateBackupFamily(
                 return false;
             }
 
-            var found = await catalog.ReadAsync(grain, state, RaftReadOptions.Linearizable, cancellationToken);
+            var found = await catalog.Access.Records.ReadAsync(new(grain, state), cancellationToken);
             if (found is not null && found.Payload.Span.SequenceEqual(record.Payload.Span))
             {
                 return false;

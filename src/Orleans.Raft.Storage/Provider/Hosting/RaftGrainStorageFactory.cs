@@ -152,7 +152,8 @@ internal static class RaftGrainStorageFactory
             Foreign = ForeignOf(services, name, options),
             Importer = services.GetRequiredKeyedService<StateImporter>(name),
             History = new(release, router),
-            Feed = new(router, new(router, serializers), options.ChangeRetention, time),
+            Access = new(name, services),
+            Feed = new(router, new(name, services), options.ChangeRetention, time),
             Unique = services.GetRequiredKeyedService<UniqueImports>(name),
             Rewriter = new(release, router, services.GetRequiredKeyedService<PayloadGuard>(name), options.MaxStateSize),
             RequireWhole = () => MigrationHost.RequireWhole(services, name),
@@ -224,6 +225,7 @@ internal static class RaftGrainStorageFactory
         new(
             name,
             options,
+            services.GetRequiredKeyedService<StateSerializers>(name),
             type => new GrainKeys(services).ClassOf($"{type}"),
             services.GetRequiredService<ILogger<RaftGrainStorage>>()
         );

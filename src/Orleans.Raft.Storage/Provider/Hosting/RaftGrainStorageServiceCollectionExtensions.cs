@@ -95,9 +95,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.TryAddKeyedSingleton<ISerializersById>(name, (provider, _) =>
             provider.GetRequiredKeyedService<StateSerializers>(name)
         );
-        services.AddKeyedSingleton<IStateList>(name, (provider, _) =>
-            new StateList(provider.GetRequiredKeyedService<IRaftStorageCatalog>(name))
-        );
+        services.AddKeyedSingleton<IStateList>(name, (provider, _) => new StateList(name, provider));
+        ActiveGrains.AddTo(services);
         services.AddKeyedTransient<IOutboxOptions>(name, (provider, _) =>
             provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
         );
@@ -206,9 +205,13 @@ public static class RaftGrainStorageServiceCollectionExtensions
 
     private sealed record Added(string Name);
 
-    private sealed class StateList(IRaftStorageCatalog catalog) : IStateList
+    private sealed class StateList(string name, IServiceProvider services) : IStateList
     {
         public IAsyncEnumerable<RaftStateRecord> ReadAllAsync(CancellationToken cancellationToken) =>
-            catalog.ReadAllAsync(RaftReadOptions.Linearizable, cancellationToken);
+            ((RaftStorageCatalog)services.GetRequiredKeyedService<IRaftStorageCatalog>(name)).ReadStoredAsync(
+                StateRange.All,
+                RaftReadOptions.Linearizable,
+                cancellationToken
+            );
     }
 }

@@ -114,7 +114,7 @@ internal sealed class TombstonePurger(
         var location = await Router.LocateAsync(grain, stateName, stopping);
         if (await Router.ReadAsync(location, RaftReadOptions.Linearizable, stopping) is { Exists: false } found)
         {
-            var operation = OperationId.RewriteOf(found.Version, default);
+            var operation = OperationId.RewriteOf(found.Version, found.Operation.Serializer);
             await Router.ProposeAsync(
                 location,
                 GroupRouter.RewriteOf(location, found) with

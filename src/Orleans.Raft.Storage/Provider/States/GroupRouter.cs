@@ -114,12 +114,12 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         }
     }
 
-    /// <summary>The command that gives a record a new version and the same content. An absent one becomes a tombstone.</summary>
+    /// <summary>The command that gives a record a new version and the same content. An absent one becomes a placeholder.</summary>
     public static GrainCommand RewriteOf(StateLocation location, GrainRecord? found) =>
         new(
             found is { Exists: true } ? GrainCommandKind.Write : GrainCommandKind.Clear,
             location,
-            OperationIds.Next(found?.Operation.Serializer ?? default),
+            OperationIds.Next(found?.Operation.Serializer ?? SerializerId.Placeholder),
             found is { } present ? WritePrecondition.Exactly(present.Version) : WritePrecondition.Absent,
             found?.Checksum ?? 0,
             found?.Payload ?? default

@@ -3,20 +3,27 @@ using Orleans.Raft.Storage.Records;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
-/// Turns the records of a provider's groups into the states that listings, exports and queries return.
+/// Reads the records of a provider's groups as they are stored. For what a grain would see, use <see cref="StateAccess"/>.
 /// </summary>
 internal sealed class StateRecords(GroupRouter router, StateSerializers serializers)
 {
     /// <inheritdoc cref="StateSerializers.Gate"/>
     public ReleaseGate Gate => serializers.Gate;
 
-    /// <summary>Reads one state linearizably; null if there is none.</summary>
-    public async Task<RaftStateRecord?> ReadAsync(RaftStateId id, CancellationToken cancellationToken)
+    /// <summary>Reads one record linearizably; null if there is none.</summary>
+    public Task<RaftStateRecord?> ReadAsync(RaftStateId id, CancellationToken cancellationToken) =>
+        FindAsync(id, RaftReadOptions.Linearizable, cancellationToken);
+
+    /// <summary>Reads one record; null if there is none.</summary>
+    public async Task<RaftStateRecord?> FindAsync(
+        RaftStateId id,
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    )
     {
-        const RaftReadOptions Mode = RaftReadOptions.Linearizable;
         var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
-        return await router.ReadAsync(location, Mode, cancellationToken) is { Exists: true } found
-            ? await ToRecordAsync(location.Group.Id, new(location.Key, found), Mode, cancellationToken)
+        return await router.ReadAsync(location, options, cancellationToken) is { Exists: true } found
+            ? await ToRecordAsync(location.Group.Id, new(location.Key, found), options, cancellationToken)
             : null;
     }
 

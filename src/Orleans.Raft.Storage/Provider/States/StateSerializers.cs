@@ -164,11 +164,26 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     /// <inheritdoc/>
     public T? Read<T>(RaftStateRecord record)
     {
-        _wrappers
-            .Find(_provider, record.GrainId.Type, record.StateName)
+        var serializer = Of(record.SerializerId);
+        var payload = new BinaryData(record.Payload);
+        return WrapperOf(record.GrainId.Type, record.StateName) is { } wrapper
+            ? wrapper.Read<T>(serializer, payload, record.GrainId, record.StateName)
+            : serializer.Deserialize<T>(payload);
+    }
+
+    /// <inheritdoc/>
+    public T? ReadStored<T>(RaftStateRecord record)
+    {
+        WrapperOf(record.GrainId.Type, record.StateName)
             ?.RequireReadableAs(typeof(T), record.GrainId, record.StateName);
         return Of(record.SerializerId).Deserialize<T>(new BinaryData(record.Payload));
     }
+
+    /// <inheritdoc cref="StateWrappers.Find"/>
+    public StateWrapper? WrapperOf(GrainType type, string stateName) => _wrappers.Find(_provider, type, stateName);
+
+    /// <inheritdoc cref="StateWrappers.FindClass"/>
+    public StoredClass? StoredClassOf(RaftStateId id) => _wrappers.FindClass(_provider, id.GrainId.Type, id.StateName);
 
     /// <inheritdoc/>
     public IGrainStorageSerializer SerializerOf(uint serializerId) => Of(new SerializerId(serializerId));

@@ -3,25 +3,44 @@ using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Storage.States;
 
-/// <summary>Remembers <see cref="DeclaredStates.WrapperOf"/> for the grain types of this silo.</summary>
+/// <summary>Remembers for the grain types of this silo in which of Orleans' classes their states are stored.</summary>
 internal sealed class StateWrappers(IServiceProvider services)
 {
     // By grain type, because an application may make up any number of names for its states.
-    private readonly ConcurrentDictionary<(string Provider, GrainType Type), Dictionary<string, StateWrapper?>> _known =
+    private readonly ConcurrentDictionary<(string Provider, GrainType Type), Dictionary<string, Wrapped>> _known =
         new();
 
+    /// <inheritdoc cref="DeclaredStates.WrapperOf"/>
     public StateWrapper? Find(string provider, GrainType type, string stateName) =>
+        FindBoth(provider, type, stateName)?.Wrapper;
+
+    /// <inheritdoc cref="DeclaredStates.WrapperOf"/>
+    public StoredClass? FindClass(string provider, GrainType type, string stateName) =>
+        FindBoth(provider, type, stateName)?.Class;
+
+    private Wrapped? FindBoth(string provider, GrainType type, string stateName) =>
         _known.GetOrAdd((provider, type), Search, services).GetValueOrDefault(stateName);
 
-    private static Dictionary<string, StateWrapper?> Search(
-        (string Provider, GrainType Type) key,
-        IServiceProvider services
-    ) =>
-        new GrainKeys(services).ClassOf($"{key.Type}") is { } grain
-            ? DeclaredStates
-                .StatesOf(grain)
-                .Select(static one => one.Name)
-                .Union([DeclaredStates.ViewNameOf(grain)])
-                .ToDictionary(static name => name, name => DeclaredStates.WrapperOf(grain, name, key.Provider))
-            : [];
+    private static Dictionary<string, Wrapped> Search((string Provider, GrainType Type) key, IServiceProvider services)
+    {
+        var found = new Dictionary<string, Wrapped>();
+        if (new GrainKeys(services).ClassOf($"{key.Type}") is not { ContainsGenericParameters: false } grain)
+        {
+            return found;
+        }
+
+        var names = DeclaredStates.StatesOf(grain).Select(static one => one.Name);
+        foreach (var name in names.Union([DeclaredStates.ViewNameOf(grain)]))
+        {
+            if (DeclaredStates.WrapperOf(grain, name, key.Provider) is { } wrapper)
+            {
+                var stored = StoredClass.OfAny(DeclaredStates.StoredClassOf(grain, name, key.Provider, services));
+                found[name] = new(wrapper with { IsLog = stored?.IsLog }, stored);
+            }
+        }
+
+        return found;
+    }
+
+    private sealed record Wrapped(StateWrapper Wrapper, StoredClass? Class);
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Orleans.EventSourcing.LogStorage;
 using Orleans.EventSourcing.StateStorage;
 using Orleans.Storage;
 using Orleans.Transactions;
@@ -13,31 +14,51 @@ internal abstract class StoredClass
 {
     private static readonly ConcurrentDictionary<Type, StoredClass?> Known = new();
 
+    private static readonly Dictionary<Type, Type> Definitions = new()
+    {
+        [typeof(TransactionalStateRecord<>)] = typeof(TransactionalClass<>),
+        [typeof(GrainStateWithMetaData<>)] = typeof(ViewClass<>),
+        [typeof(LogStateWithMetaData<>)] = typeof(LogClass<>),
+    };
+
     /// <summary>Whether it can hold values that may still abort.</summary>
     public virtual bool IsTransactional => false;
 
+    /// <summary>Whether its value is a list of events, and no state.</summary>
+    public virtual bool IsLog => false;
+
     /// <summary>Null for any other class, and for a log of events, which holds no state.</summary>
-    public static StoredClass? Of(Type? stored) =>
-        stored is not { IsConstructedGenericType: true } ? null : Known.GetOrAdd(stored, static type =>
-            {
-                var open = type.GetGenericTypeDefinition();
-                var own =
-                    open == typeof(TransactionalStateRecord<>) ? typeof(TransactionalClass<>)
-                    : open == typeof(GrainStateWithMetaData<>) ? typeof(ViewClass<>)
-                    : null;
-                return own is null
-                    ? null
-                    : (StoredClass?)Activator.CreateInstance(own.MakeGenericType(type.GenericTypeArguments));
-            });
+    public static StoredClass? Of(Type? stored) => OfAny(stored) is { IsLog: false } found ? found : null;
+
+    /// <summary>Null for any other class.</summary>
+    public static StoredClass? OfAny(Type? stored) =>
+        stored is { IsConstructedGenericType: true } ? Known.GetOrAdd(stored, Create) : null;
 
     /// <summary>Deserializes a record as this class.</summary>
     public abstract object? Read(RaftStateRecord record);
+
+    /// <summary>The same; null if its grain could not read it either.</summary>
+    public object? TryRead(RaftStateRecord record)
+    {
+        try
+        {
+            return Read(record);
+        }
+        catch (Exception)
+        {
+            // Serializers and the state's own constructors and properties may throw anything.
+            return null;
+        }
+    }
 
     /// <summary>Reads a state as this class; null if it has no record.</summary>
     public abstract Task<object?> ReadAsync(IGrainStorage storage, RaftStateId id, CancellationToken cancellationToken);
 
     /// <summary>Replaces the value of a state, and drops its prepared changes.</summary>
     public abstract Task ReplaceAsync(IGrainStorage storage, RaftStateId id, object value, CancellationToken token);
+
+    /// <summary>The stored object that follows another one, or none, with a new value.</summary>
+    public abstract object Next(object? before, object value);
 
     /// <summary>The committed value; null if there is none.</summary>
     public abstract object? ValueOf(object stored);
@@ -49,13 +70,20 @@ internal abstract class StoredClass
 
     /// <summary>Whether no transaction needs the record any more.</summary>
     public virtual bool IsSettled(object stored) => true;
+
+    private static StoredClass? Create(Type stored) =>
+        Definitions.TryGetValue(stored.GetGenericTypeDefinition(), out var own)
+            ? (StoredClass?)Activator.CreateInstance(own.MakeGenericType(stored.GenericTypeArguments))
+            : null;
 }
 
 /// <inheritdoc/>
 internal abstract class StoredClass<TStored> : StoredClass
     where TStored : class, new()
 {
-    public override object? Read(RaftStateRecord record) => record.GetState<TStored>();
+    public override object? Read(RaftStateRecord record) => record.GetStored<TStored>();
+
+    public override object Next(object? before, object value) => Follow((TStored?)before ?? new(), value);
 
     public override async Task<object?> ReadAsync(
         IGrainStorage storage,
@@ -77,19 +105,18 @@ internal abstract class StoredClass<TStored> : StoredClass
     {
         var state = new GrainState<TStored>(new());
         await storage.ReadStateAsync(id.StateName, id.GrainId, state, token);
-        state.State = Next(state.State!, value);
+        state.State = Follow(state.State!, value);
         await storage.WriteStateAsync(id.StateName, id.GrainId, state, token);
     }
 
-    protected abstract TStored Next(TStored before, object value);
+    protected abstract TStored Follow(TStored before, object value);
 }
 
 /// <summary>The class of a transactional state.</summary>
 internal sealed class TransactionalClass<T> : StoredClass<TransactionalStateRecord<T>>
     where T : class, new()
 {
-    // The sequence number of a state without a value. Orleans begins with 0, but so does a record that was imported.
-    private const long Absent = -1;
+    private const long Absent = StateWrapper.NoValue;
 
     public override bool IsTransactional => true;
 
@@ -110,6 +137,24 @@ internal sealed class TransactionalClass<T> : StoredClass<TransactionalStateReco
     /// <summary>Whether the record says no more than its absence would.</summary>
     public static bool IsEmpty(TransactionalStateRecord<T> stored) => CommittedOf(stored) is null && IsSettled(stored);
 
+    /// <summary>
+    /// Whether the state has a value, or has had one. Without a value, the numbers of its prepared changes tell: they
+    /// begin with 0, unless <see cref="RecordClear"/> has raised them.
+    /// </summary>
+    public static bool HasHadValue(TransactionalStateRecord<T> stored) =>
+        CommittedOf(stored) is not null
+        || stored.Metadata.CommitRecords.Count > 0
+        || stored.PendingStates is [{ SequenceId: > 0 }, ..];
+
+    /// <summary>Makes the record of a state that has had a value say so.</summary>
+    public static void RecordClear(TransactionalStateRecord<T> stored)
+    {
+        if (CommittedOf(stored) is null && stored.PendingStates is [{ SequenceId: 0 }, ..])
+        {
+            stored.PendingStates.ForEach(static one => one.SequenceId++);
+        }
+    }
+
     public override object? ValueOf(object stored) => CommittedOf((TransactionalStateRecord<T>)stored);
 
     public override IEnumerable<object?> PreparedOf(object stored) =>
@@ -118,7 +163,7 @@ internal sealed class TransactionalClass<T> : StoredClass<TransactionalStateReco
     public override bool IsSettled(object stored) => IsSettled((TransactionalStateRecord<T>)stored);
 
     // Other participants may still need the commit records.
-    protected override TransactionalStateRecord<T> Next(TransactionalStateRecord<T> before, object value)
+    protected override TransactionalStateRecord<T> Follow(TransactionalStateRecord<T> before, object value)
     {
         var next = Create((T)value, Math.Max(before.CommittedSequenceId, 0) + 1);
         next.Metadata = before.Metadata;
@@ -135,6 +180,18 @@ internal sealed class ViewClass<T> : StoredClass<GrainStateWithMetaData<T>>
 {
     public override object? ValueOf(object stored) => ((GrainStateWithMetaData<T>)stored).State;
 
-    protected override GrainStateWithMetaData<T> Next(GrainStateWithMetaData<T> before, object value) =>
+    protected override GrainStateWithMetaData<T> Follow(GrainStateWithMetaData<T> before, object value) =>
         new((T)value) { GlobalVersion = before.GlobalVersion + 1, WriteVector = before.WriteVector };
+}
+
+/// <summary>The class of an event-sourced state whose log-consistency provider stores the events.</summary>
+internal sealed class LogClass<TEvent> : StoredClass<LogStateWithMetaData<TEvent>>
+    where TEvent : class
+{
+    public override bool IsLog => true;
+
+    public override object? ValueOf(object stored) => ((LogStateWithMetaData<TEvent>)stored).Log;
+
+    protected override LogStateWithMetaData<TEvent> Follow(LogStateWithMetaData<TEvent> before, object value) =>
+        new() { Log = (List<TEvent>)value, WriteVector = before.WriteVector };
 }

@@ -80,7 +80,10 @@ internal sealed class LocalActivations : ILocalActivations, IConfigureGrainConte
             : null;
 
     /// <inheritdoc/>
-    public bool IsActive(GrainId grain) => _tracker?.IsActive(grain) ?? _find!(grain) is not null;
+    public bool IsActive(GrainId grain) => Find(grain) is not null;
+
+    /// <summary>The grain's activation on this silo; null if it has none.</summary>
+    public IGrainContext? Find(GrainId grain) => _tracker is null ? _find!(grain) : _tracker.Find(grain);
 
     /// <inheritdoc/>
     public bool TryGetConfigurator(

@@ -24,7 +24,11 @@ internal sealed class ActivationTracker : IConfigureGrainContextProvider, IConfi
         == new StatelessWorkerAttribute().PlacementStrategy!.GetType().Name;
 
     /// <inheritdoc cref="ILocalActivations.IsActive"/>
-    public bool IsActive(GrainId grain) => _grains.ContainsKey(grain) || _pools.All.Any(one => one.GrainId == grain);
+    public bool IsActive(GrainId grain) => Find(grain) is not null;
+
+    /// <inheritdoc cref="LocalActivations.Find"/>
+    public IGrainContext? Find(GrainId grain) =>
+        _grains.GetValueOrDefault(grain) ?? _pools.All.FirstOrDefault(one => one.GrainId == grain);
 
     /// <inheritdoc/>
     public bool TryGetConfigurator(

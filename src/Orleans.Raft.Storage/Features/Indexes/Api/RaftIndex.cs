@@ -53,6 +53,9 @@ public abstract class RaftIndex
     /// <summary>Whether this is an expiry that counts from the last write, and so has no selector.</summary>
     internal virtual bool CountsFromLastWrite => false;
 
+    /// <summary>False for an index that the silo declares by itself.</summary>
+    internal virtual bool CountsTowardLimits => true;
+
     /// <summary>Begins a declaration for one state of a grain class.</summary>
     /// <typeparam name="TGrain">The grain's class, not its interface. Classes that derive from it are not
     /// included.</typeparam>

@@ -119,7 +119,8 @@ internal sealed class LocalIndexes
                 ? index.Declared.IndexKeysOf(record)
                 : index.Declared.IndexKeysOf(grainId, state);
             (before, most) = index.Stored.Name == name ? (before, most) : (before + most, 0);
-            most = Math.Max(most, index.Stored.IsOfWriteTime ? 1 : values.Length);
+            var counted = index.Declared.Declaration.CountsTowardLimits ? values.Length : 0;
+            most = Math.Max(most, index.Stored.IsOfWriteTime ? 1 : counted);
             name = index.Stored.Name;
             if (before + most > IndexLimits.MaxEntries)
             {

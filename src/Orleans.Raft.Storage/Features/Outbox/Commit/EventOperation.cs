@@ -15,6 +15,12 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
     private readonly WriteOrigin _origin = taken?.Origin
         ?? (DeliveryContext.IsSet ? WriteOrigin.Delivery : WriteOrigin.Outside);
 
+    /// <summary>
+    /// Whether the change is not published. It must still fit its stream, because the commit of a prepared change can't
+    /// be refused any more.
+    /// </summary>
+    public bool IsQuiet { get; init; }
+
     /// <inheritdoc/>
     public bool HasStagedData => _added.Length > 0;
 
@@ -74,7 +80,10 @@ internal sealed class EventOperation(ProviderOutbox outbox, EventsOfWrite? taken
             outbox
                 .QueuesOf(provider)
                 .RequireFit(changes, command.Key.Length + command.Payload.Length + ChangeFeedPayload.Overhead);
-            await AddAsync(provider, changes, new PendingEvent(IsChange: true, changes, default).Encode());
+            if (!IsQuiet)
+            {
+                await AddAsync(provider, changes, new PendingEvent(IsChange: true, changes, default).Encode());
+            }
         }
 
         async ValueTask AddAsync(string provider, StreamId stream, ReadOnlyMemory<byte> encoded)

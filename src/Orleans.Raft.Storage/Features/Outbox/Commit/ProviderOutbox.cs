@@ -101,6 +101,29 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     public EventOperation? BeginWrite(RaftStateId id, StagedEvent[] events, WriteOrigin origin) =>
         BeginWrite(id.GrainId, id.StateName, new(Staged: null, events, [], [], origin) { ResetsState = true });
 
+    /// <summary>The same for a write that the change feed does not get, or gets as a clear.</summary>
+    public EventOperation BeginQuietWrite(RaftStateId id, StagedEvent[] events, WriteOrigin origin, bool publishesClear)
+    {
+        var change = options.ChangeFeedProvider is null ? null : ChangeStreamOf(id.GrainId, id.StateName);
+        if (publishesClear && change is { } stream)
+        {
+            var clear = new RaftStateChange(
+                name,
+                id.GrainId,
+                id.StateName,
+                RaftStateChangeKind.Cleared,
+                null,
+                default,
+                0
+            );
+            var payload = EventPayload.Encode(services.GetRequiredService<Serializer>(), [clear], requestContext: null);
+            var encoded = new PendingEvent(IsChange: false, stream, payload).Encode();
+            events = [.. events, new(options.ChangeFeedProvider!, stream, encoded)];
+        }
+
+        return new(this, new(Staged: null, events, [], [], origin) { ResetsState = true }, change) { IsQuiet = true };
+    }
+
     /// <summary>The queues of a stream provider.</summary>
     /// <exception cref="RaftException">This silo has no such provider.</exception>
     public IEventQueues QueuesOf(string provider) =>

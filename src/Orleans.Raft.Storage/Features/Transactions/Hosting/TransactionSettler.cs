@@ -1,5 +1,9 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
+using Orleans.Providers;
 using Orleans.Raft.Storage.States;
+using Orleans.Transactions.Abstractions;
 
 namespace Orleans.Raft.Storage.Transactions;
 
@@ -19,14 +23,22 @@ internal interface ISettlingExtension : IGrainExtension
 }
 
 /// <inheritdoc/>
-internal sealed class TransactionSettler(IGrainFactory grains) : ITransactionSettler
+/// <param name="services">The silo's services.</param>
+/// <param name="hasOwnFactory">Whether the application creates its transactional states itself.</param>
+internal sealed class TransactionSettler(IServiceProvider services, bool hasOwnFactory) : ITransactionSettler
 {
+    private readonly ConcurrentDictionary<string, bool> _served = new();
+
+    /// <inheritdoc/>
+    public bool Serves(string provider) => !hasOwnFactory && _served.GetOrAdd(provider, IsStoredByProvider, services);
+
     /// <inheritdoc/>
     public async Task SettleAsync(RaftStateId id, CancellationToken cancellationToken)
     {
         try
         {
-            await grains
+            await services
+                .GetRequiredService<IGrainFactory>()
                 .GetGrain<ISettlingExtension>(id.GrainId)
                 .SettleAsync(id.StateName)
                 .WaitAsync(cancellationToken);
@@ -38,4 +50,11 @@ internal sealed class TransactionSettler(IGrainFactory grains) : ITransactionSet
             );
         }
     }
+
+    private static bool IsStoredByProvider(string provider, IServiceProvider services) =>
+        services.GetKeyedService<ITransactionalStateStorageFactory>(provider) is null
+        && (
+            provider != ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
+            || services.GetService<ITransactionalStateStorageFactory>() is null
+        );
 }

@@ -23,7 +23,11 @@ internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITra
             return;
         }
 
-        services.AddSingleton<ITransactionSettler, TransactionSettler>();
+        services.AddSingleton<ITransactionSettler>(provider =>
+        {
+            var factory = services.Last(static one => one.ServiceType == typeof(ITransactionalStateFactory));
+            return new TransactionSettler(provider, factory.ImplementationType != typeof(TransactionalStates));
+        });
         services.AddSingleton<RecentRefusals>().AddSummarizedLog<RecentRefusals>(["GrainType"]);
         services.AddSummarizedLog<GrainPeers>(["GrainType"]);
         services.AddSummarizedLog<TransactionSweeper>([]);

@@ -26,6 +26,12 @@ internal readonly record struct GrainRecord(
     /// <summary>The bytes that the payload lacks until it is joined with that row.</summary>
     public int BaseBytes { get; init; }
 
+    /// <summary>
+    /// Whether it is a tombstone that was only written to change the version of a state without a value
+    /// (docs/safety/data.md#placeholders).
+    /// </summary>
+    public bool IsPlaceholder => !Exists && Operation.Serializer == SerializerId.Placeholder;
+
     /// <summary>Which serializer wrote the state.</summary>
     public SerializerId Serializer => Trailer?.Serializer ?? Operation.Serializer;
 

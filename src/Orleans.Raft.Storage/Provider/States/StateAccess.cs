@@ -1,0 +1,248 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Hosting;
+using Orleans.Storage;
+using Orleans.Transactions;
+
+namespace Orleans.Raft.Storage.States;
+
+/// <summary>
+/// Reaches a provider's states beside their grains, and gives the answers that the grains would give
+/// (docs/safety/data.md#beside-the-grain). Listings, exports, the feed, imports, the console and erasures all use it.
+/// </summary>
+/// <remarks>
+/// <para>
+/// The record of a transactional state is not its value. It may have <b>prepared changes</b>, which have perhaps
+/// committed, and only another grain knows. It may have <b>commit records</b>, which other grains need to learn that.
+/// And it may have no value at all. Only its grain can <b>settle</b> it, that is, learn and store the outcomes.
+/// </para>
+/// <para>
+/// So a reader has a record with prepared changes settled, and reads it again. A writer waits for a version that has
+/// neither those nor commit records, and changes only that version. It then deactivates the grain, which would
+/// otherwise answer from the former state in its memory.
+/// </para>
+/// </remarks>
+/// <param name="provider">The provider's name.</param>
+/// <param name="services">The silo's services.</param>
+internal sealed class StateAccess(string provider, IServiceProvider services)
+{
+    private const RaftReadOptions Current = RaftReadOptions.Linearizable;
+
+    // How far a listing reads on while a state is being settled.
+    private const int MaxOpenRecords = 64;
+
+    // After a crash, the grains need a while to become available again.
+    private static readonly TimeSpan SettlingLimit = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan BriefLimit = TimeSpan.FromSeconds(1);
+    private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(500));
+
+    private readonly GroupRouter _router = services.GetRequiredKeyedService<GroupRouter>(provider);
+    private readonly StateSerializers _serializers = services.GetRequiredKeyedService<StateSerializers>(provider);
+    private readonly TimeProvider _time = SiloTime.Of(services);
+
+    /// <summary>The records as they are stored.</summary>
+    public StateRecords Records => field ??= new(_router, _serializers);
+
+    private ITransactionSettler Settler => field ??= services.GetRequiredService<ITransactionSettler>();
+
+    public bool IsTransactional(RaftStateId id) => TransactionalClassOf(id) is not null;
+
+    /// <summary>A state with all transactions that were acknowledged before the call; null without a value.</summary>
+    /// <exception cref="RaftUnavailableException">The outcome of a transaction could not be learned.</exception>
+    public async Task<RaftStateRecord?> ReadAsync(
+        RaftStateId id,
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    ) =>
+        await Records.FindAsync(id, options, cancellationToken) is { } record
+            ? await SettleAsync(record, cancellationToken)
+            : null;
+
+    /// <summary>The same for a record that the caller has read.</summary>
+    /// <inheritdoc cref="ReadAsync" path="/exception"/>
+    public async ValueTask<RaftStateRecord?> SettleAsync(RaftStateRecord record, CancellationToken cancellationToken)
+    {
+        var id = new RaftStateId(record.GrainId, record.StateName);
+        if (TransactionalClassOf(id) is not { } type || type.TryRead(record) is not { } stored)
+        {
+            return record;
+        }
+
+        if (!type.PreparedOf(stored).Any())
+        {
+            return type.ValueOf(stored) is null ? null : record;
+        }
+
+        var limit = Deadline.After(SettlingLimit, _time);
+        for (var attempt = 0; await TrySettleAsync(id, cancellationToken) is { } failure; attempt++)
+        {
+            if (!await limit.TryPauseAsync(Pauses.After(attempt), cancellationToken))
+            {
+                throw failure;
+            }
+        }
+
+        // What is prepared now belongs to transactions that had not committed when the first record was read.
+        var settled = await Records.ReadAsync(id, cancellationToken);
+        var hasNoValue = settled is null || (type.TryRead(settled) is { } latest && type.ValueOf(latest) is null);
+        return hasNoValue ? null : settled;
+    }
+
+    /// <summary>The same for the records of a listing, in their order. It leaves out those without a value.</summary>
+    /// <inheritdoc cref="ReadAsync" path="/exception"/>
+    public async IAsyncEnumerable<RaftStateRecord> SettleAllAsync(
+        IAsyncEnumerable<RaftStateRecord> records,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        var open = new Queue<Task<RaftStateRecord?>>();
+        await using var reader = records.GetAsyncEnumerator(cancellationToken);
+        var hasMore = true;
+        while (hasMore || open.Count > 0)
+        {
+            if (open.TryPeek(out var first) && (first.IsCompleted || !hasMore || open.Count == MaxOpenRecords))
+            {
+                if (await open.Dequeue() is { } settled)
+                {
+                    yield return settled;
+                }
+
+                continue;
+            }
+
+            hasMore = await reader.MoveNextAsync();
+            if (hasMore)
+            {
+                // The caller may stop before it comes to this one.
+                var settling = SettleAsync(reader.Current, cancellationToken).AsTask();
+                settling.Ignore();
+                open.Enqueue(settling);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Reads a version that no transaction needs (docs/safety/data.md#settled-transactions). A record that is damaged
+    /// or can't be deserialized counts as one, because replacing it is the way to repair it.
+    /// </summary>
+    /// <exception cref="RaftUnavailableException">There was no such version in time.</exception>
+    public async Task<FoundState> ReadForChangeAsync(RaftStateId id, CancellationToken cancellationToken)
+    {
+        var (found, obstacle) = await TryComeToRestAsync(id, SettlingLimit, cancellationToken);
+        return found
+            ?? throw new RaftUnavailableException(
+                $"The state {id} was not changed, because transactions still need its record. "
+                    + (obstacle?.Message ?? "Try again when its grain is less busy, and their other grains answer.")
+            );
+    }
+
+    /// <summary>
+    /// Waits briefly for such a version. A grain that drops its commit records changes the ETag, which would otherwise
+    /// happen between a person's look at a state and their change of it.
+    /// </summary>
+    public Task SteadyAsync(RaftStateId id, CancellationToken cancellationToken) =>
+        IsTransactional(id) ? TryComeToRestAsync(id, BriefLimit, cancellationToken) : Task.CompletedTask;
+
+    /// <summary>Clears a version; false if the state has another one by now. The change feed gets the clear.</summary>
+    public async Task<bool> TryClearAsync(FoundState found, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // The provider keeps the tombstone of this class, whatever its options say.
+            await (IsTransactional(found.Id) ? ClearAsync<TransactionalStateRecord<object>>() : ClearAsync<int>());
+            return true;
+        }
+        catch (InconsistentStateException)
+        {
+            return false;
+        }
+
+        Task ClearAsync<T>() =>
+            services
+                .GetRequiredKeyedService<IGrainStorage>(provider)
+                .ClearStateAsync(
+                    found.Id.StateName,
+                    found.Id.GrainId,
+                    new GrainState<T> { ETag = found.Precondition.ToETag() },
+                    cancellationToken
+                );
+    }
+
+    /// <summary>Clears the record that a listing has found; false if it has changed, or is gone.</summary>
+    /// <inheritdoc cref="ReadForChangeAsync" path="/exception"/>
+    public async Task<bool> TryClearAsync(RaftStateId id, GrainRecord listed, CancellationToken cancellationToken)
+    {
+        var found = IsTransactional(id) ? await ReadForChangeAsync(id, cancellationToken) : FoundState.Of(id, listed);
+        return found.Stored is { Exists: true } && await TryClearAsync(found, cancellationToken);
+    }
+
+    /// <inheritdoc cref="ActiveGrains.DeactivateAsync"/>
+    public Task<Deactivation> DeactivateAsync(IEnumerable<GrainId> grains, CancellationToken cancellationToken) =>
+        ActiveGrains.Of(services)?.DeactivateAsync(grains, cancellationToken)
+        ?? Task.FromResult(new Deactivation(WasActive: false, Unreached: []));
+
+    private StoredClass? TransactionalClassOf(RaftStateId id) =>
+        _serializers.StoredClassOf(id) is { IsTransactional: true } type && Settler.Serves(provider) ? type : null;
+
+    private async Task<RaftException?> TrySettleAsync(RaftStateId id, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Settler.SettleAsync(id, cancellationToken);
+            return null;
+        }
+        catch (RaftUnavailableException exception)
+        {
+            return exception;
+        }
+    }
+
+    private async Task<(FoundState? Found, RaftException? Obstacle)> TryComeToRestAsync(
+        RaftStateId id,
+        TimeSpan time,
+        CancellationToken cancellationToken
+    )
+    {
+        var limit = Deadline.After(time, _time);
+        RaftException? obstacle = null;
+        for (var attempt = 0; ; attempt++)
+        {
+            if (await TryReadSettledAsync(id, cancellationToken) is { } found)
+            {
+                return (found, null);
+            }
+
+            if (attempt > 0 && !await limit.TryPauseAsync(Pauses.After(attempt - 1), cancellationToken))
+            {
+                return (null, obstacle);
+            }
+
+            obstacle = await TrySettleAsync(id, cancellationToken);
+        }
+    }
+
+    // Null if transactions need the record.
+    private async Task<FoundState?> TryReadSettledAsync(RaftStateId id, CancellationToken cancellationToken)
+    {
+        var location = await _router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
+        var found = FoundState.Of(id, await _router.ReadAsync(location, Current, cancellationToken));
+        if (TransactionalClassOf(id) is not { } type || found.Stored is not { Exists: true, Damage: null } stored)
+        {
+            return found;
+        }
+
+        var item = new KeyedRecord(location.Key, stored);
+        var record = await Records.ToRecordAsync(location.Group.Id, item, Current, cancellationToken);
+        if (type.TryRead(record!) is not { } content)
+        {
+            return found;
+        }
+
+        if (!type.IsSettled(content))
+        {
+            return null;
+        }
+
+        return type.ValueOf(content) is null ? found with { Presence = StatePresence.Placeholder } : found;
+    }
+}
