@@ -14,7 +14,6 @@ public sealed class SharedCluster : IAsyncLifetime
 
     public static void Configure(ISiloBuilder silo) =>
         silo.AddRaftGrainStorage("raft", options => options.Groups = 4)
-            .AddRaftGrainStorage("careful", options => (options.Groups, options.DeactivateOnFailedWrite) = (1, false))
             .AddStateStorageBasedLogConsistencyProviderAsDefault()
             .AddRaftStreams("events", options => options.Groups = 2)
             .UseRaftReminderService(options => options.Groups = 1)

@@ -176,8 +176,8 @@ public interface IJarGrain : IGrainWithStringKey
     Task<int> GetCentsAsync();
 }
 
-/// <summary>Tries on deactivation to store what a failed write has left in memory. Its provider opts out in vain.</summary>
-public sealed class JarGrain([PersistentState("jar", "careful")] IPersistentState<Wallet> jar) : Grain, IJarGrain
+/// <summary>Tries on deactivation to store what a failed write has left in memory.</summary>
+public sealed class JarGrain([PersistentState("jar", "raft")] IPersistentState<Wallet> jar) : Grain, IJarGrain
 {
     private bool _writesOnDeactivation;
 

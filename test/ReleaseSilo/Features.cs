@@ -70,7 +70,7 @@ internal static class Features
             .UseRaftReminderService(static options => options.Groups = 1)
             .AddRaftGrainStorage("raft", static options =>
             {
-                (options.Groups, options.DeactivateOnFailedWrite) = (1, true);
+                options.Groups = 1;
                 options.Indexes.Add(ByValidity);
                 options.Indexes.Add(Stored.ExpireAfter(TimeSpan.FromSeconds(1), static offer => offer.ValidUntil));
             });
@@ -182,10 +182,7 @@ internal static class Features
     private static async Task UseTestClusterAsync()
     {
         await using var test = await RaftTestCluster.StartAsync(2, static silo =>
-            silo.ConfigureLogging(PrintWarnings)
-                .AddRaftGrainStorage("raft", static options =>
-                    (options.Groups, options.DeactivateOnFailedWrite) = (1, true)
-                )
+            silo.ConfigureLogging(PrintWarnings).AddRaftGrainStorage("raft", static options => options.Groups = 1)
         );
         var grain = test.Client.GetGrain<IMigrant>("migrant");
         await grain.AddAsync();

@@ -78,13 +78,6 @@ public sealed class RaftGrainStorageOptions
     public RaftStatePacking Packing { get; set; } = RaftStatePacking.Patch;
 
     /// <summary>
-    /// Has no effect. A grain whose write or clear has failed is always deactivated, unless its call repeats the write.
-    /// </summary>
-    /// <value>True by default. False is ignored.</value>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool DeactivateOnFailedWrite { get; set; } = true;
-
-    /// <summary>
     /// How long a read or write may take, elections included, before it fails with a timeout. In a burst, it may take
     /// longer. Keep it below the caller's own response timeout.
     /// </summary>
