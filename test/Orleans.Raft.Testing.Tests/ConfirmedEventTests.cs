@@ -18,6 +18,9 @@ public sealed class ConfirmedEventTests : IAsyncLifetime
             silo.AddRaftGrainStorage("tallies", static options => options.Groups = 1)
                 .AddStateStorageBasedLogConsistencyProvider("tally-state")
                 .AddLogStorageBasedLogConsistencyProvider("tally-log")
+                .Services.AddKeyedSingleton<IGrainStorage>("decorated", (services, _) =>
+                    new Decorator(services, "tallies")
+                )
         );
 
     public Task DisposeAsync() => _test.DisposeAsync().AsTask();
@@ -25,7 +28,7 @@ public sealed class ConfirmedEventTests : IAsyncLifetime
     [Fact]
     public async Task Whatever_becomes_of_a_write()
     {
-        foreach (var type in new[] { typeof(StateTallyGrain), typeof(LogTallyGrain) })
+        foreach (var type in new[] { typeof(StateTallyGrain), typeof(LogTallyGrain), typeof(DecoratedTallyGrain) })
         {
             await Task.WhenAll(
                 Enum.GetValues<RaftWriteFault>()
@@ -52,21 +55,23 @@ public sealed class ConfirmedEventTests : IAsyncLifetime
         }
     }
 
-    [Fact]
-    public async Task Also_if_another_activation_has_flipped_the_same_bit()
+    [Theory]
+    [InlineData(typeof(StateTallyGrain))]
+    [InlineData(typeof(DecoratedTallyGrain))]
+    public async Task Also_if_another_activation_has_flipped_the_same_bit(Type type)
     {
-        var tally = _test.Client.GetGrain<IEventTallyGrain>("twice", typeof(StateTallyGrain).FullName);
+        var tally = _test.Client.GetGrain<IEventTallyGrain>("twice", type.FullName);
         await tally.AddAsync(1);
 
         var storage = _test.Services.GetRequiredKeyedService<IGrainStorage>("tallies");
         var other = new GrainStateWithMetaDataAndETag<EventTally>();
-        await storage.ReadStateAsync(typeof(StateTallyGrain).FullName!, tally.GetGrainId(), other);
+        await storage.ReadStateAsync(type.FullName!, tally.GetGrainId(), other);
         other.StateAndMetaData.State.Apply(new(10));
         other.StateAndMetaData.GlobalVersion++;
         other.StateAndMetaData.FlipBit(
             _test.Services.GetRequiredService<Microsoft.Extensions.Options.IOptions<ClusterOptions>>().Value.ClusterId
         );
-        await storage.WriteStateAsync(typeof(StateTallyGrain).FullName!, tally.GetGrainId(), other);
+        await storage.WriteStateAsync(type.FullName!, tally.GetGrainId(), other);
 
         await tally.AddAsync(100);
         Assert.Equal(111, await tally.TotalAsync());
@@ -113,3 +118,7 @@ public sealed class StateTallyGrain : EventTallyGrain;
 
 [LogConsistencyProvider(ProviderName = "tally-log")]
 public sealed class LogTallyGrain : EventTallyGrain;
+
+[LogConsistencyProvider(ProviderName = "tally-state")]
+[StorageProvider(ProviderName = "decorated")]
+public sealed class DecoratedTallyGrain : EventTallyGrain;

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using Orleans.Storage;
 using Xunit;
@@ -15,6 +16,9 @@ public sealed class FailedWriteTests(SharedCluster shared)
     [InlineData(typeof(TillGrain), RaftWriteFault.UnknownLost)]
     [InlineData(typeof(ReentrantTillGrain), RaftWriteFault.Busy)]
     [InlineData(typeof(WorkerTillGrain), RaftWriteFault.Busy)]
+    [InlineData(typeof(DecoratedTillGrain), RaftWriteFault.Busy)]
+    [InlineData(typeof(DecoratedWorkerTillGrain), RaftWriteFault.Busy)]
+    [InlineData(typeof(CopyingTillGrain), RaftWriteFault.Busy)]
     public async Task A_deposit_that_is_repeated_after_a_failed_write_counts_once(Type kind, RaftWriteFault fault)
     {
         var till = Fail(kind, fault);
@@ -30,6 +34,8 @@ public sealed class FailedWriteTests(SharedCluster shared)
     [InlineData(typeof(TillGrain), RaftWriteFault.UnknownLost)]
     [InlineData(typeof(ReentrantTillGrain), RaftWriteFault.Unavailable)]
     [InlineData(typeof(WorkerTillGrain), RaftWriteFault.Busy)]
+    [InlineData(typeof(DecoratedTillGrain), RaftWriteFault.UnknownApplied)]
+    [InlineData(typeof(CopyingTillGrain), RaftWriteFault.Busy)]
     public async Task A_call_may_repeat_its_own_write(Type kind, RaftWriteFault fault)
     {
         var till = Fail(kind, fault);
@@ -67,6 +73,31 @@ public sealed class FailedWriteTests(SharedCluster shared)
     }
 
     [Theory]
+    [InlineData(typeof(CatchingTillGrain), RaftWriteFault.Busy)]
+    [InlineData(typeof(CatchingTillGrain), RaftWriteFault.UnknownLost)]
+    [InlineData(typeof(ReentrantCatchingTillGrain), RaftWriteFault.Busy)]
+    [InlineData(typeof(DecoratedCatchingTillGrain), RaftWriteFault.Busy)]
+    public async Task An_activation_that_catches_its_failed_write_serves_the_stored_state(
+        Type kind,
+        RaftWriteFault fault
+    )
+    {
+        var till = Fail(kind, fault);
+        var counts = await Task.WhenAll(till.CountAsync(), till.CountAsync());
+        Assert.All(counts, count => Assert.Equal((0, 0), count));
+        await till.DepositAsync();
+        Assert.Equal(1, await StoredAsync(till));
+    }
+
+    [Fact]
+    public async Task An_activation_whose_state_cannot_be_read_again_admits_no_call()
+    {
+        var till = Fail(typeof(CopyingCatchingTillGrain), RaftWriteFault.Busy);
+        await Assert.ThrowsAsync<RaftUnavailableException>(till.CountAsync);
+        Assert.Equal((1, 0), await till.CountAsync());
+    }
+
+    [Theory]
     [InlineData(RaftWriteFault.Conflict, typeof(InconsistentStateException))]
     [InlineData(RaftWriteFault.Busy, typeof(RaftBusyException))]
     public async Task A_write_that_fails_in_an_enumeration_leaves_no_change(RaftWriteFault fault, Type error)
@@ -88,12 +119,15 @@ public sealed class FailedWriteTests(SharedCluster shared)
     [Fact]
     public async Task A_write_that_fails_in_a_timer_leaves_no_change()
     {
-        var till = Fail(typeof(TillGrain), RaftWriteFault.Busy);
+        var till = Fail(typeof(TickingTillGrain), RaftWriteFault.Busy);
         var gate = new Gate();
         await till.DepositByTimerAsync(gate);
         await gate.Reached.Task.WaitAsync(Gate.Limit);
         Assert.Equal((0, 0), await till.CountAsync());
         Assert.Equal(0, await StoredAsync(till));
+        Assert.Contains(shared.Warnings, line =>
+            line.Contains($"{till.GetGrainId()} discards", StringComparison.Ordinal)
+        );
     }
 
     [Fact]
@@ -139,7 +173,14 @@ public sealed class FailedWriteTests(SharedCluster shared)
     }
 
     private async Task<int> StoredAsync(ITillGrain till) =>
-        (await _test.ReadStateAsync<Basket>(till))?.Items.Count ?? 0;
+        (
+            await _test
+                .Services.GetRequiredKeyedService<IRaftStorageCatalog>("raft")
+                .ReadAsync(till.GetGrainId(), "till", RaftReadOptions.Linearizable, default)
+        )
+            ?.GetState<Basket>()
+            ?.Items.Count
+        ?? 0;
 }
 
 /// <summary>Shared by a test and its grain, which run in one process.</summary>
@@ -276,6 +317,49 @@ public sealed class ReentrantTillGrain([PersistentState("till", "raft")] IPersis
 
 [StatelessWorker(1)]
 public sealed class WorkerTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till) : TillBase(till);
+
+/// <summary>Has a type of its own, because the log summarizes by type.</summary>
+public sealed class TickingTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till) : TillBase(till);
+
+public sealed class DecoratedTillGrain([PersistentState("till", "decorated")] IPersistentState<Basket> till)
+    : TillBase(till);
+
+[StatelessWorker(1)]
+public sealed class DecoratedWorkerTillGrain([PersistentState("till", "decorated")] IPersistentState<Basket> till)
+    : TillBase(till);
+
+public sealed class CopyingTillGrain([PersistentState("till", "copying")] IPersistentState<Basket> till)
+    : TillBase(till);
+
+/// <summary>Writes as a best effort when it is activated.</summary>
+public abstract class CatchingTillBase : TillBase
+{
+    private readonly IPersistentState<Basket> _till;
+
+    protected CatchingTillBase(IPersistentState<Basket> till)
+        : base(till) => _till = till;
+
+    public override async Task OnActivateAsync(CancellationToken cancellationToken)
+    {
+        _till.State.Items.Add("float");
+        await _till
+            .WriteStateAsync(cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+    }
+}
+
+public sealed class CatchingTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till)
+    : CatchingTillBase(till);
+
+[Reentrant]
+public sealed class ReentrantCatchingTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till)
+    : CatchingTillBase(till);
+
+public sealed class DecoratedCatchingTillGrain([PersistentState("till", "decorated")] IPersistentState<Basket> till)
+    : CatchingTillBase(till);
+
+public sealed class CopyingCatchingTillGrain([PersistentState("till", "copying")] IPersistentState<Basket> till)
+    : CatchingTillBase(till);
 
 public sealed class EagerTillGrain([PersistentState("till", "raft")] IPersistentState<Basket> till) : TillBase(till)
 {

@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Orleans.Storage;
 using Orleans.Streams;
 using Orleans.Streams.Core;
 using Orleans.Transactions.Abstractions;
@@ -10,7 +12,11 @@ namespace Orleans.Raft.Testing.Tests;
 /// <summary>One silo with all features, which the tests of a collection share.</summary>
 public sealed class SharedCluster : IAsyncLifetime
 {
+    private readonly MistakenSilo _log = new();
+
     public RaftTestCluster Test { get; private set; } = null!;
+
+    public IEnumerable<string> Warnings => _log.Warnings;
 
     public static void Configure(ISiloBuilder silo) =>
         silo.AddRaftGrainStorage("raft", options => options.Groups = 4)
@@ -18,9 +24,16 @@ public sealed class SharedCluster : IAsyncLifetime
             .AddRaftStreams("events", options => options.Groups = 2)
             .UseRaftReminderService(options => options.Groups = 1)
             .UseTransactions()
-            .Services.AddSingleton<ConcurrentQueue<string>>();
+            .Services.AddSingleton<ConcurrentQueue<string>>()
+            .AddKeyedSingleton<IGrainStorage>("decorated", (services, _) => new Decorator(services, "raft"))
+            .AddKeyedSingleton<IGrainStorage>("copying", (services, _) =>
+                new Decorator(services, "raft") { Copies = true }
+            );
 
-    public async Task InitializeAsync() => Test = await RaftTestCluster.StartAsync(1, Configure);
+    public async Task InitializeAsync() =>
+        Test = await RaftTestCluster.StartAsync(1, silo =>
+            Configure(silo.ConfigureLogging(logging => logging.AddProvider(_log)))
+        );
 
     public Task DisposeAsync() => Test.DisposeAsync().AsTask();
 }

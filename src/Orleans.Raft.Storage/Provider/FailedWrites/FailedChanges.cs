@@ -1,4 +1,5 @@
 using System.Reflection;
+using Microsoft.Extensions.Logging;
 using Orleans.Concurrency;
 using Orleans.Storage;
 
@@ -19,16 +20,27 @@ namespace Orleans.Raft.Storage.Provider;
 /// the state may have their changes too, and they may report them as not applied. The failure then has no owner.
 /// </para>
 /// <para>
-/// A call is any object that is equal only for the same call. Null stands for the code outside of calls, such as
-/// <c>OnActivateAsync</c>. All members run on the activation's scheduler.
+/// Null stands for the code outside of calls, such as <c>OnActivateAsync</c>. If that catches a failure, the next
+/// activation would only meet it again. So the state is read again before the first call, and the activation stays.
+/// </para>
+/// <para>
+/// All members but <see cref="HasHadCall"/> run on the activation's scheduler.
 /// </para>
 /// </remarks>
-internal sealed class FailedChanges(IGrainContext activation)
+internal sealed partial class FailedChanges(IGrainContext activation)
 {
     private static readonly object NoOwner = new();
 
     private readonly LinkedList<object> _running = [];
-    private Dictionary<object, Failure>? _failures;
+    private Dictionary<GuardedState, Failure>? _failures;
+
+    // The objects into which states were read before the first call, and null from then on.
+    private volatile List<object>? _readAtStart = [];
+    private Task _start = Task.CompletedTask;
+
+    public IGrainContext Activation => activation;
+
+    public bool HasHadCall => _readAtStart is null;
 
     /// <summary>Whether a write has failed, and has not been repeated with success.</summary>
     public bool HasFailures => _failures is not null;
@@ -42,6 +54,21 @@ internal sealed class FailedChanges(IGrainContext activation)
         }
 
         return changes;
+    }
+
+    /// <summary>Completes when the changes of the writes that have failed before the first call are discarded.</summary>
+    public Task EndStartAsync()
+    {
+        if (!HasHadCall)
+        {
+            _readAtStart = null;
+            if (_failures is not null)
+            {
+                _start = DiscardAsync([.. _failures]);
+            }
+        }
+
+        return _start;
     }
 
     /// <summary>A call begins. Pass the result to <see cref="EndCall"/>.</summary>
@@ -79,21 +106,29 @@ internal sealed class FailedChanges(IGrainContext activation)
     }
 
     /// <summary>Throws if a write or clear would store a change that another call reports as not applied.</summary>
-    public void RequireWritable(object state, string stateName, object? call)
+    public void RequireWritable(GuardedState state, FailedWriteFilter.Call? call)
     {
-        // A filter that invokes the method again makes the change a second time.
-        if (_failures?.GetValueOrDefault(state) is { } earlier && earlier.Invocation != InvocationOf(call))
+        if (_failures?.GetValueOrDefault(state) is not { } failure)
         {
-            earlier.Owner = NoOwner;
+            return;
         }
 
-        if (_failures?.GetValueOrDefault(state) is { IsRefused: true } failure && !Equals(failure.Owner, call))
+        // A read beside this write could put an older value under its ETag.
+        failure.ReadAgain = null;
+
+        // A filter that invokes the method again makes the change a second time.
+        if (failure.Invocation != call?.MarkInvocation())
+        {
+            failure.Owner = NoOwner;
+        }
+
+        if (failure.IsRefused && !Equals(failure.Owner, call))
         {
             // The state may now have the change of this call too.
             failure.Owner = NoOwner;
             Deactivate(failure);
             throw new InconsistentStateException(
-                $"State '{stateName}' of grain {activation.GrainId} was not written, because it has a change whose write "
+                $"State '{state.Name}' of grain {activation.GrainId} was not written, because it has a change whose write "
                     + "has failed in another call or invocation, or beside another call. Let this exception end the call, and "
                     + $"repeat the call. The failure was: {failure.Message}"
             );
@@ -101,21 +136,32 @@ internal sealed class FailedChanges(IGrainContext activation)
     }
 
     /// <summary>A write or clear has failed.</summary>
-    public void OnFailed(object state, object? call, Exception exception)
+    /// <param name="state">Which state it is.</param>
+    /// <param name="call">The call that has made it.</param>
+    /// <param name="exception">Its error.</param>
+    /// <param name="readAgain">Reads the state into the object that was to be stored; null if that is of no use.</param>
+    public void OnFailed(GuardedState state, FailedWriteFilter.Call? call, Exception exception, Func<Task>? readAgain)
     {
         var isAlone = _running.All(one => one.Equals(call));
-        var failure = (_failures ??= new(ReferenceEqualityComparer.Instance))[state] = new Failure(exception.Message)
+        var failure = new Failure(state, exception.Message)
         {
             Owner = isAlone ? call : NoOwner,
-            Invocation = InvocationOf(call),
+            Invocation = call?.MarkInvocation(),
+            ReadAgain = readAgain,
 
             // A change with an unknown outcome may be stored, so a later write may have it too.
             IsRefused = exception is not (OutcomeUnknownException or OperationCanceledException),
         };
+        _failures ??= [];
+        _failures[state] = failure;
         MigrationVeto.Raise(activation);
+        if (!HasHadCall)
+        {
+            return;
+        }
 
         // Orleans holds new calls for the next activation from then on, which spares them the refusal of BeginCall.
-        var hasCallEnded = _running.Count == 0 && call is not (null or FailedWriteFilter.Enumeration);
+        var hasCallEnded = _running.Count == 0 && call is { Enumeration: null };
         if (!isAlone || hasCallEnded || Interleaves(activation.GrainInstance?.GetType()))
         {
             Deactivate(failure);
@@ -123,7 +169,7 @@ internal sealed class FailedChanges(IGrainContext activation)
     }
 
     /// <summary>A write or clear has succeeded, so the state in memory is the stored one.</summary>
-    public void OnStored(object state)
+    public void OnStored(GuardedState state)
     {
         if (_failures is not null && _failures.Remove(state) && _failures.Count == 0)
         {
@@ -132,8 +178,17 @@ internal sealed class FailedChanges(IGrainContext activation)
         }
     }
 
+    /// <summary>A state is about to be read into an object.</summary>
+    public void OnReading(object target) => _readAtStart?.Add(target);
+
+    /// <summary>
+    /// Whether no call has begun, and an object is known to be the grain's own. A decorator may pass a copy with each call.
+    /// </summary>
+    public bool WasReadAtStart(object target) =>
+        _readAtStart?.Contains(target, ReferenceEqualityComparer.Instance) is true;
+
     /// <summary>A read has discarded the change. The grain's fields may still have it, so the activation still ends.</summary>
-    public void OnRead(object state)
+    public void OnRead(GuardedState state)
     {
         if (_failures?.GetValueOrDefault(state) is { } failure)
         {
@@ -141,8 +196,6 @@ internal sealed class FailedChanges(IGrainContext activation)
             failure.IsInMemory = false;
         }
     }
-
-    private static object? InvocationOf(object? call) => (call as FailedWriteFilter.Call)?.MarkInvocation();
 
     private static bool Interleaves(Type? grainClass) =>
         grainClass is not null
@@ -154,6 +207,49 @@ internal sealed class FailedChanges(IGrainContext activation)
                 .SelectMany(static one => one.GetMethods())
                 .Any(static one => one.IsDefined(typeof(AlwaysInterleaveAttribute)))
         );
+
+    [LoggerMessage(
+        EventId = 10,
+        Level = LogLevel.Warning,
+        Message = "Grain type {GrainType}: the grain {Grain} discards its unwritten change of the state '{State}', because "
+            + "the write has failed and was not repeated. {Effect} The failure was: {Failure}"
+    )]
+    private static partial void LogDiscarded(
+        ILogger logger,
+        GrainType grainType,
+        GrainId grain,
+        string state,
+        string effect,
+        string failure
+    );
+
+    private async Task DiscardAsync(KeyValuePair<GuardedState, Failure>[] failures)
+    {
+        foreach (var (state, failure) in failures)
+        {
+            if (!failure.IsInMemory)
+            {
+                OnStored(state);
+            }
+            else if (failure.ReadAgain is { } readAgain)
+            {
+                failure.Owner = NoOwner;
+                failure.IsRefused = true;
+                try
+                {
+                    await readAgain();
+                }
+                catch
+                {
+                    Deactivate(failure);
+                    throw;
+                }
+
+                Report(failure, "It has read the state again before its first call.");
+                OnStored(state);
+            }
+        }
+    }
 
     private Failure? FindForeign(object call) =>
         _failures!.Values.FirstOrDefault(one => one.IsInMemory && !call.Equals(one.Owner));
@@ -167,14 +263,30 @@ internal sealed class FailedChanges(IGrainContext activation)
     }
 
     // It takes effect when the running calls have ended.
-    private void Deactivate(Failure failure) =>
+    private void Deactivate(Failure failure)
+    {
+        Report(failure, "It is deactivated, which also ends its timers.");
         activation.Deactivate(
             new(DeactivationReasonCode.ApplicationError, $"A write has failed: {failure.Message}"),
             CancellationToken.None
         );
+    }
 
-    private sealed class Failure(string message)
+    // No caller hears of the failure in a timer's tick, in a one-way call, or in a call that catches it.
+    private void Report(Failure failure, string effect)
     {
+        if (!failure.IsReported)
+        {
+            failure.IsReported = true;
+            var grain = activation.GrainId;
+            LogDiscarded(failure.State.Storage.Logger, grain.Type, grain, failure.State.Name, effect, failure.Message);
+        }
+    }
+
+    private sealed class Failure(GuardedState state, string message)
+    {
+        public GuardedState State => state;
+
         public string Message => message;
 
         public object? Owner { get; set; }
@@ -186,5 +298,12 @@ internal sealed class FailedChanges(IGrainContext activation)
         public bool IsRefused { get; set; }
 
         public bool IsInMemory { get; set; } = true;
+
+        public bool IsReported { get; set; }
+
+        public Func<Task>? ReadAgain { get; set; }
     }
 }
+
+/// <summary>A state of an activation. Its object can't name it, because a decorator may pass a copy with each call.</summary>
+internal readonly record struct GuardedState(GuardedRaftGrainStorage Storage, string Name);

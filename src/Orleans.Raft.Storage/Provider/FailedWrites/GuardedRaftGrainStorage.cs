@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
@@ -9,11 +10,21 @@ namespace Orleans.Raft.Storage.Provider;
 /// It is the outermost wrapper, so Orleans' logs and metrics name the provider by this class.
 /// </summary>
 /// <param name="inner">The storage that serves.</param>
-/// <param name="contexts">Finds the activation whose code is running.</param>
-internal sealed class GuardedRaftGrainStorage(IGrainStorage inner, IGrainContextAccessor contexts)
+/// <param name="activations">Finds the activation that calls.</param>
+/// <param name="logger">Gets the changes that are discarded.</param>
+internal sealed class GuardedRaftGrainStorage(IGrainStorage inner, CallingActivations activations, ILogger logger)
     : StorageWrapper(inner)
 {
     private readonly ProviderOutbox? _outbox = OutboxAttachments.OutboxOf(inner);
+
+    private enum Operation
+    {
+        Read,
+        Write,
+        Clear,
+    }
+
+    public ILogger Logger => logger;
 
     /// <inheritdoc/>
     public override Task ReadStateAsync<T>(
@@ -21,16 +32,7 @@ internal sealed class GuardedRaftGrainStorage(IGrainStorage inner, IGrainContext
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    )
-    {
-        // Only a read that follows a failure lifts its refusal.
-        if (ActivationOf(grainId)?.GetComponent<FailedChanges>() is not { HasFailures: true } changes)
-        {
-            return Inner.ReadStateAsync(stateName, grainId, grainState, cancellationToken);
-        }
-
-        return ReadAsync(changes, new(grainId, stateName), grainState, cancellationToken);
-    }
+    ) => RunAsync(new Request<T>(Operation.Read, new(grainId, stateName), grainState, cancellationToken));
 
     /// <inheritdoc/>
     public override Task WriteStateAsync<T>(
@@ -38,15 +40,7 @@ internal sealed class GuardedRaftGrainStorage(IGrainStorage inner, IGrainContext
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    )
-    {
-        if (ChangesOf<T>(grainId) is not { } changes)
-        {
-            return Inner.WriteStateAsync(stateName, grainId, grainState, cancellationToken);
-        }
-
-        return StoreAsync(changes, new(grainId, stateName), grainState, isClear: false, cancellationToken);
-    }
+    ) => RunAsync(new Request<T>(Operation.Write, new(grainId, stateName), grainState, cancellationToken));
 
     /// <inheritdoc/>
     public override Task ClearStateAsync<T>(
@@ -54,54 +48,77 @@ internal sealed class GuardedRaftGrainStorage(IGrainStorage inner, IGrainContext
         GrainId grainId,
         IGrainState<T> grainState,
         CancellationToken cancellationToken
-    )
+    ) => RunAsync(new Request<T>(Operation.Clear, new(grainId, stateName), grainState, cancellationToken));
+
+    private Task RunAsync<T>(Request<T> request)
     {
-        if (ChangesOf<T>(grainId) is not { } changes)
+        if (activations.FindOnScheduler(request.Id.GrainId) is { } activation)
         {
-            return Inner.ClearStateAsync(stateName, grainId, grainState, cancellationToken);
+            return GuardAsync(activation, request);
         }
 
-        return StoreAsync(changes, new(grainId, stateName), grainState, isClear: true, cancellationToken);
+        if (activations.FindLeft(request.Id.GrainId, request.State) is { } left)
+        {
+            return ReturnToAsync(left, request);
+        }
+
+        return PassAsync(request);
     }
 
-    private async Task ReadAsync<T>(
-        FailedChanges changes,
-        RaftStateId id,
-        IGrainState<T> state,
-        CancellationToken token
-    )
+    // This guard and the wrappers inside it keep their data in the activation, and use it only on its scheduler.
+    private Task ReturnToAsync<T>(IGrainContext activation, Request<T> request)
     {
-        await Inner.ReadStateAsync(id.StateName, id.GrainId, state, token);
-        changes.OnRead(state);
+        var turn = new Task<Task>(() => GuardAsync(activation, request));
+        activation.Scheduler.QueueTask(turn);
+        return turn.Unwrap();
     }
 
-    private async Task StoreAsync<T>(
-        FailedChanges changes,
-        RaftStateId id,
-        IGrainState<T> state,
-        bool isClear,
-        CancellationToken token
-    )
+    private Task GuardAsync<T>(IGrainContext activation, Request<T> request)
     {
+        // Orleans reads a transactional or event-sourced state again by itself.
+        if (DeclaredStates.KindOfStored(typeof(T)) is not StateKind.Persistent)
+        {
+            return PassAsync(request);
+        }
+
+        var changes = FailedChanges.Of(activation);
+        if (request.Operation is not Operation.Read)
+        {
+            return StoreAsync(changes, request);
+        }
+
+        // Only a read that follows a failure lifts its refusal.
+        changes.OnReading(request.State);
+        return changes.HasFailures ? ReadAsync(changes, request) : PassAsync(request);
+    }
+
+    private async Task ReadAsync<T>(FailedChanges changes, Request<T> request)
+    {
+        await PassAsync(request);
+        changes.OnRead(new(this, request.Id.StateName));
+    }
+
+    private async Task StoreAsync<T>(FailedChanges changes, Request<T> request)
+    {
+        var state = new GuardedState(this, request.Id.StateName);
         var call = FailedWriteFilter.CurrentCall;
-        changes.RequireWritable(state, id.StateName, call);
+        changes.RequireWritable(state, call);
         try
         {
-            if (isClear)
-            {
-                await Inner.ClearStateAsync(id.StateName, id.GrainId, state, token);
-            }
-            else
-            {
-                await Inner.WriteStateAsync(id.StateName, id.GrainId, state, token);
-            }
+            await PassAsync(request);
         }
         catch (Exception exception)
         {
             // An outbox refuses the writes of a stale state, and reads it again before the next call.
-            if (_outbox?.Find(id.GrainId, id.StateName) is not { IsStale: true })
+            if (_outbox?.Find(request.Id.GrainId, request.Id.StateName) is not { IsStale: true })
             {
-                changes.OnFailed(state, call, exception);
+                activations.OnFailed(request.State, changes.Activation);
+                changes.OnFailed(
+                    state,
+                    call,
+                    exception,
+                    changes.WasReadAtStart(request.State) ? ReaderOf(request) : null
+                );
             }
 
             throw;
@@ -110,12 +127,24 @@ internal sealed class GuardedRaftGrainStorage(IGrainStorage inner, IGrainContext
         changes.OnStored(state);
     }
 
-    // Orleans reads a transactional or event-sourced state again by itself.
-    private FailedChanges? ChangesOf<T>(GrainId grain) =>
-        ActivationOf(grain) is { } activation && DeclaredStates.KindOfStored(typeof(T)) is StateKind.Persistent
-            ? FailedChanges.Of(activation)
-            : null;
+    private Func<Task> ReaderOf<T>(Request<T> failed) =>
+        () => Inner.ReadStateAsync(failed.Id.StateName, failed.Id.GrainId, failed.State);
 
-    private IGrainContext? ActivationOf(GrainId grain) =>
-        contexts.GrainContext is { } context and not SystemTarget && context.GrainId == grain ? context : null;
+    private Task PassAsync<T>(Request<T> request)
+    {
+        var (operation, id, state, token) = request;
+        return operation switch
+        {
+            Operation.Read => Inner.ReadStateAsync(id.StateName, id.GrainId, state, token),
+            Operation.Write => Inner.WriteStateAsync(id.StateName, id.GrainId, state, token),
+            Operation.Clear => Inner.ClearStateAsync(id.StateName, id.GrainId, state, token),
+        };
+    }
+
+    private readonly record struct Request<T>(
+        Operation Operation,
+        RaftStateId Id,
+        IGrainState<T> State,
+        CancellationToken Token
+    );
 }

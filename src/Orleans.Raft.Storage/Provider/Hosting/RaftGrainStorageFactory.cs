@@ -80,7 +80,8 @@ internal static class RaftGrainStorageFactory
         var contexts = services.GetRequiredService<IGrainContextAccessor>();
         var clusterId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId;
         storage = new EventSourcedStorage(storage, contexts, new StoredNames(services), clusterId);
-        return new GuardedRaftGrainStorage(storage, contexts);
+        var activations = new CallingActivations(contexts, services.GetRequiredService<LocalActivations>());
+        return new GuardedRaftGrainStorage(storage, activations, services.GetSummarizedLog<RaftGrainStorage>());
     }
 
     /// <summary>Creates what the parts of the provider's move share.</summary>
