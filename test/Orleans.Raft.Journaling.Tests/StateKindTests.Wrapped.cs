@@ -361,7 +361,9 @@ public sealed partial class StateKindTests
     // Not through the catalog, which would settle the record.
     private async Task<TransactionalStateRecord<Tally>> StoredAsync(GrainId grain)
     {
-        var record = await new StateAccess(Provider, Test.Services).Records.ReadAsync(new(grain, "state"), None);
+        var record = await Test
+            .Services.GetRequiredKeyedService<StateRecords>(Provider)
+            .ReadAsync(new(grain, "state"), None);
         return record!.GetState<TransactionalStateRecord<Tally>>()!;
     }
 

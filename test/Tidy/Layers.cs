@@ -258,9 +258,17 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             )
         select new Finding(file.Path, file.LineOf(declaration), name, $"{Name} lives in {Namespaces}");
 
+    // A feature's registration connects it with the other features and with the provider's options.
+    private static bool IsRegistration(SourceFile file) =>
+        file.Path.StartsWith($"src/{Storage}/Features/", StringComparison.Ordinal)
+        && file.Path.EndsWith("Registration.cs", StringComparison.Ordinal);
+
+    private string[] MayUseIn(SourceFile file) =>
+        IsRegistration(file) ? [.. MayUse, .. All.Single(static layer => layer.Name == "Provider").MayUse] : MayUse;
+
     // Clustering meets the engine only where its services are registered.
     private bool Permits(string owner, SourceFile file) =>
-        MayUse.Append(Name).Any(allowed => owner == allowed || owner == $"{allowed}.Api")
+        MayUseIn(file).Append(Name).Any(allowed => owner == allowed || owner == $"{allowed}.Api")
         || ((Name, owner) is ("Clustering", "Engine") && file.Path.EndsWith("Extensions.cs", StringComparison.Ordinal));
 
     // The engine's own options live in Orleans.Configuration, as all do. That nothing of Orleans itself comes with the

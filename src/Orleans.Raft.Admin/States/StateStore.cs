@@ -45,7 +45,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
 
     public string Provider => provider;
 
-    public StateAccess Access => field ??= new(provider, services);
+    public StateAccess Access => field ??= services.GetRequiredKeyedService<StateAccess>(provider);
 
     public StateSerializers Serializers => field ??= services.GetRequiredKeyedService<StateSerializers>(provider);
 
@@ -59,7 +59,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
         CancellationToken cancellationToken
     )
     {
-        var catalog = (RaftStorageCatalog)RaftGrainStorageFactory.CreateCatalog(services, provider);
+        var catalog = services.GetRequiredKeyedService<RaftStorageCatalog>(provider);
         var declared = (await catalog.FindDeclaringTypesAsync(cancellationToken))
             .Select(GrainClasses.DefinitionOf)
             .ToHashSet();
@@ -169,7 +169,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     {
         // An application's wrapper around the provider would not know what to do with bytes.
         var storage = IStateOperations.Of(services.GetRequiredKeyedService<IGrainStorage>(provider))
-            ?? RaftGrainStorageFactory.Create(services, provider);
+            ?? RaftGrainStorageFactory.Create(new(services, provider));
         var written = new GrainState<SerializedState>(state) { ETag = replaced.Precondition.ToETag() };
         await storage.WriteStateAsync(replaced.Id.StateName, replaced.Id.GrainId, written);
         return written.ETag;

@@ -25,7 +25,7 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
     private readonly GroupRouter _router = services.GetRequiredKeyedService<GroupRouter>(provider);
-    private readonly StateAccess _states = new(provider, services);
+    private readonly StateAccess _states = services.GetRequiredKeyedService<StateAccess>(provider);
     private readonly TimeProvider _time = SiloTime.Of(services);
 
     public string Name => provider;

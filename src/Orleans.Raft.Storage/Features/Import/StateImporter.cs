@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using System.Runtime.ExceptionServices;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
@@ -84,7 +83,8 @@ internal sealed class StateImporter(
     string provider,
     RaftGrainStorageOptions storage,
     (GroupRouter Router, StateSerializers Serializers, RestoredIndexes Indexes, IClassGuard Guard) parts,
-    IServiceProvider services
+    Func<GrainType, ImportedClass[]> findClasses,
+    TimeProvider time
 )
 {
     private const int MaxChunks = 3;
@@ -97,15 +97,14 @@ internal sealed class StateImporter(
     // How long an import goes on without knowing of a new erasure.
     private static readonly TimeSpan ErasedKeysAge = TimeSpan.FromSeconds(10);
 
-    private readonly TimeProvider _time = SiloTime.Of(services);
     private readonly ConcurrentDictionary<GrainType, ImportedClass[]> _classes = new();
 
-    private StateAccess Access => field ??= new(provider, services);
+    public required StateAccess Access { get; init; }
 
-    private UniqueImports Unique => field ??= services.GetRequiredKeyedService<UniqueImports>(provider);
+    public required UniqueImports Unique { get; init; }
 
     /// <inheritdoc cref="ImportedClass.AllOf"/>
-    public ImportedClass[] ClassesOf(GrainType type) => _classes.GetOrAdd(type, ImportedClass.AllOf, services);
+    public ImportedClass[] ClassesOf(GrainType type) => _classes.GetOrAdd(type, findClasses);
 
     /// <summary>The serializer for new rows. A dry run does not decide it.</summary>
     public ValueTask<StateSerializer> FindWriterAsync(bool isDryRun, CancellationToken cancellationToken) =>
@@ -154,7 +153,7 @@ internal sealed class StateImporter(
         var keepsCleared = options.Mode is RaftImportMode.KeepCleared or RaftImportMode.AddMissing;
         var holds =
             keepsCleared && !options.DryRun && source is not ImportSource.Part
-                ? await ImportHolds.BeginAsync(new(parts.Router, _time), cancellationToken)
+                ? await ImportHolds.BeginAsync(new(parts.Router, time), cancellationToken)
                 : null;
         var run = new Run(options, source, holds);
         var refused = new List<RaftSkippedState>();
@@ -378,7 +377,7 @@ internal sealed class StateImporter(
                 var reading = run.Options.IncludeErased
                     ? Task.FromResult(ErasedKeys.None)
                     : ErasedKeys.ReadAsync(parts.Router, stopping);
-                run.Erased = (reading, Deadline.After(ErasedKeysAge, _time));
+                run.Erased = (reading, Deadline.After(ErasedKeysAge, time));
             }
 
             return run.Erased.Value.Keys;

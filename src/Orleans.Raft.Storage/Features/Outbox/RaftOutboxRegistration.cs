@@ -11,7 +11,13 @@ namespace Orleans.Hosting;
 internal static class RaftOutboxRegistration
 {
     /// <summary>Lets grains have outboxes.</summary>
-    public static void AddOutboxes(this IServiceCollection services)
+    public static void AddOutboxes(this IServiceCollection services, string name)
+    {
+        services.AddKeyedTransient<IOutboxOptions>(name, (silo, _) => new ProviderParts(silo, name).Options);
+        services.AddOutboxes();
+    }
+
+    private static void AddOutboxes(this IServiceCollection services)
     {
         if (services.Any(static service => service.ServiceType == typeof(OutboxSignal)))
         {

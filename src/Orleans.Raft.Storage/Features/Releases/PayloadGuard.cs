@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Records;
@@ -17,7 +16,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// is nearly every one. Any other is compared with the layout that wrote it. That was recorded before the write, so a
 /// silo that meets an unknown tag finds its layout by reading the history again.
 /// </remarks>
-internal sealed partial class PayloadGuard(Release release, GroupRouter router, IServiceProvider services) : IClassGuard
+internal sealed partial class PayloadGuard(Release release, GroupRouter router, TimeProvider time, ILogger logger)
+    : IClassGuard
 {
     private const int MaxUnknownTags = 1024;
 
@@ -28,8 +28,6 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     private static readonly TimeSpan RefreshLimit = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan CatalogLimit = TimeSpan.FromSeconds(2);
 
-    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
-    private readonly TimeProvider _time = SiloTime.Of(services);
     private readonly ConcurrentDictionary<SerializerId, ValueCheck> _values = new();
     private readonly ConcurrentDictionary<uint, bool> _unknown = new();
     private readonly ConcurrentDictionary<KindName, Task> _announced = new();
@@ -53,7 +51,7 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     public void Learn(ReleaseHistory history)
     {
         _view = new(history);
-        _last = new(Task.CompletedTask, _time.GetTimestamp(), Metadata?.Known.Restore?.Run);
+        _last = new(Task.CompletedTask, time.GetTimestamp(), Metadata?.Known.Restore?.Run);
     }
 
     /// <inheritdoc/>
@@ -164,10 +162,10 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         }
         else if (family.Find(stored.Layout) is null && RecentRefresh() is { Task.IsCompleted: false } refresh)
         {
-            var rest = RefreshLimit - _time.GetElapsedTime(refresh.Began);
+            var rest = RefreshLimit - time.GetElapsedTime(refresh.Began);
             await (
                 rest > TimeSpan.Zero
-                    ? refresh.Task.CompletesWithinAsync(rest, _time, cancellationToken)
+                    ? refresh.Task.CompletesWithinAsync(rest, time, cancellationToken)
                     : Task.CompletedTask
             );
         }
@@ -224,8 +222,8 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         var restore = Metadata!.Known.Restore?.Run;
         lock (_unknown)
         {
-            var isRecent = _time.GetElapsedTime(_last.Began) < MaxAge && _last.Restore == restore;
-            return isRecent ? _last : _last = new(RefreshQuietlyAsync(), _time.GetTimestamp(), restore);
+            var isRecent = time.GetElapsedTime(_last.Began) < MaxAge && _last.Restore == restore;
+            return isRecent ? _last : _last = new(RefreshQuietlyAsync(), time.GetTimestamp(), restore);
         }
     }
 
@@ -244,9 +242,7 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     // A write does not depend on the catalog. The next start adds what is missing.
     private async Task AnnounceAsync(KindView view, CancellationToken cancellationToken)
     {
-        await _announced
-            .GetOrAdd(view.Kind.Name, TryAsync)
-            .CompletesWithinAsync(CatalogLimit, _time, cancellationToken);
+        await _announced.GetOrAdd(view.Kind.Name, TryAsync).CompletesWithinAsync(CatalogLimit, time, cancellationToken);
         view.IsInCatalog = true;
 
         async Task TryAsync(KindName kind)

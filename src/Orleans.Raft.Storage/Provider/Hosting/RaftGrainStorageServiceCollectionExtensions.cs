@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.Metadata;
 using Orleans.Providers;
 using Orleans.Raft;
 using Orleans.Raft.Cluster;
@@ -11,14 +10,16 @@ using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.EventSourcing;
+using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.Import;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Migration;
-using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Releases;
-using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Transactions;
+using Orleans.Raft.Storage.Unique;
 using Orleans.Runtime.Hosting;
 using Orleans.Runtime.Placement;
 
@@ -79,60 +80,22 @@ public static class RaftGrainStorageServiceCollectionExtensions
                 RaftGrainStorageSerializerConfigurator
             >()
         );
-        services.TryAddEnumerable(
-            ServiceDescriptor.Transient<
-                IPostConfigureOptions<Serialization.SystemTextJsonGrainStorageSerializerOptions>,
-                TransactionJson
-            >()
-        );
         services.ConfigureNamedOptionForLogging<RaftGrainStorageOptions>(name);
-        services.TryAddSingleton<HotStateTracker>();
-        services.TryAddSingleton(static _ => BaseCache.ForMemory(Platform.Current.MemoryBytes));
-        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateCatalog(provider, name));
-        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateImporter(provider, name));
-        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateRouter(provider, name));
-        services.TryAddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateSerializers(provider, name));
-        services.TryAddKeyedSingleton<ISerializersById>(name, (provider, _) =>
-            provider.GetRequiredKeyedService<StateSerializers>(name)
-        );
-        services.AddKeyedSingleton<IStateList>(name, (provider, _) => new StateList(name, provider));
-        ActiveGrains.AddTo(services);
-        services.AddKeyedTransient<IOutboxOptions>(name, (provider, _) =>
-            provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
-        );
         ProviderCheck.Add(services, name);
-        services.AddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateRelease(provider, name));
-        services.AddKeyedSingleton(name, (provider, _) =>
-            new PayloadGuard(
-                provider.GetRequiredKeyedService<Release>(name),
-                provider.GetRequiredKeyedService<GroupRouter>(name),
-                provider
-            )
-        );
-        services.AddKeyedSingleton(name, (provider, _) => new SelectorCheck(name, provider));
-        services.AddKeyedSingleton(name, (provider, _) => new ReleaseGuard(name, provider));
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
-            provider.GetRequiredKeyedService<ReleaseGuard>(name)
-        );
-        services.AddSingleton<IServiceGate>(provider => provider.GetRequiredKeyedService<ReleaseGuard>(name));
-        OrphanMonitor
-            .AddTo(services)
-            .TryAddEnumerable(ServiceDescriptor.Singleton<IGrainPropertiesProvider, StateNamesProperty>());
-        services.AddOutboxes();
+
+        services.AddStates(name);
+        services.AddReleaseGuard(name);
+        services.AddOutboxes(name);
         services.AddExpiry(name);
-        TransactionalStates.AddTo(services);
-        RaftErasures.AddTo(services.AddSingleton(provider => RaftGrainStorageFactory.CreateErasure(provider, name)));
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
-            ActivatorUtilities.CreateInstance<TombstonePurger>(provider, name)
-        );
+        services.AddTransactions();
+        services.AddErasures(name, TombstonePurger.LongestLifeOf);
         services.AddRaftGroups(name);
+        services.AddEventSourcing();
         services.AddIndexes(name);
         services.AddUniqueIndexes(name);
-        services.AddBackupFamily(provider => RaftGrainStorageFactory.CreateBackupFamily(provider, name));
-        services.AddKeyedTransient<IMigrationOptions>(name, (provider, _) =>
-            provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name)
-        );
-        MigrationHost.Add(services, name, RaftGrainStorageFactory.CreateMigration);
+        services.AddImports(name);
+        services.AddCatalog(name);
+        services.AddMoves(name);
         return services.AddGrainStorage(name, RaftGrainStorageFactory.CreateForGrains);
     }
 
@@ -152,8 +115,6 @@ public static class RaftGrainStorageServiceCollectionExtensions
             services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
             services.AddSingleton<IConfigureGrainContextProvider>(new MigrationVeto());
-            services.AddSingleton<IConfigureGrainContextProvider, EventLogs>();
-            services.RelyOnOrleans("Event sourcing", EventLogInternals.FindDifferences, EventLogInternals.Loss);
             var filter = new FailedWriteFilter(new RefusalFilter());
             services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(filter));
             services.AddSingleton<BackingStorageStartGate>();
@@ -204,14 +165,4 @@ public static class RaftGrainStorageServiceCollectionExtensions
     }
 
     private sealed record Added(string Name);
-
-    private sealed class StateList(string name, IServiceProvider services) : IStateList
-    {
-        public IAsyncEnumerable<RaftStateRecord> ReadAllAsync(CancellationToken cancellationToken) =>
-            ((RaftStorageCatalog)services.GetRequiredKeyedService<IRaftStorageCatalog>(name)).ReadStoredAsync(
-                StateRange.All,
-                RaftReadOptions.Linearizable,
-                cancellationToken
-            );
-    }
 }

@@ -1,7 +1,5 @@
 using Google.Protobuf;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Feed;
@@ -18,18 +16,15 @@ namespace Orleans.Raft.Storage.Provider;
 /// </summary>
 internal sealed class TombstonePurger(
     string provider,
-    IOptionsMonitor<RaftGrainStorageOptions> options,
+    RaftGrainStorageOptions options,
+    GroupRouter router,
     IFeatureHost host,
-    IServiceProvider services,
     ILogger<TombstonePurger> logger
-) : WorkQueue(host, logger, RulesFor(ShorterRetention(options.Get(provider))))
+) : WorkQueue(host, logger, RulesFor(ShorterRetention(options)))
 {
     private static readonly TimeSpan LongestInterval = TimeSpan.FromSeconds(150);
 
-    private readonly string _provider = provider;
-    private readonly RaftGrainStorageOptions _options = options.Get(provider);
-
-    private GroupRouter Router => field ??= services.GetRequiredKeyedService<GroupRouter>(_provider);
+    private readonly RaftGrainStorageOptions _options = options;
 
     /// <summary>How long a row outlives a retention at most: two passes, which each begin with a round.</summary>
     public static TimeSpan? LongestLifeOf(TimeSpan retention) =>
@@ -45,7 +40,7 @@ internal sealed class TombstonePurger(
             UrgentAfter = TimeSpan.FromHours(1),
         };
 
-    protected override bool Covers(RaftGroupId group) => group.Name == _provider;
+    protected override bool Covers(RaftGroupId group) => group.Name == provider;
 
     // While a move is declared, grains may have ETags of the other storage, and states may be fetched from there.
     protected override GroupTask[] CreateTasks(LocalReplica replica) =>
@@ -59,7 +54,7 @@ internal sealed class TombstonePurger(
     private async Task<StepResult> SweepAsync(LocalReplica replica, CancellationToken stopping)
     {
         var sweep = FeedRows.SweepOf(Host.Time.GetUtcNow(), _options.ChangeRetention);
-        var group = Host.Groups.GetGroup(_provider, replica.Group.Index);
+        var group = Host.Groups.GetGroup(provider, replica.Group.Index);
         var hasMore =
             !(await replica.QueryAsync(sweep, stopping)).IsEmpty
             && !(await group.ProposeAsync(sweep, stopping)).IsEmpty;
@@ -74,7 +69,7 @@ internal sealed class TombstonePurger(
             Retention = _options.ClearedStateRetention.Ticks,
         };
         var step = await replica.QueryAsync(Tombstones.Encode(query), stopping);
-        var group = Host.Groups.GetGroup(_provider, replica.Group.Index);
+        var group = Host.Groups.GetGroup(provider, replica.Group.Index);
         var hasMore =
             !step.IsEmpty && !(await group.ProposeAsync(await SpareHeldAsync(step, stopping), stopping)).IsEmpty;
         return hasMore ? new(HasMore: true, Weight: 1) : default;
@@ -89,7 +84,7 @@ internal sealed class TombstonePurger(
             return command;
         }
 
-        var holds = await new PurgeHolds(Router, Host.Time).ReadAsync(stopping);
+        var holds = await new PurgeHolds(router, Host.Time).ReadAsync(stopping);
         var kinds = holds.Select(static one => one.Kind).ToHashSet();
         var isHeld = step.Keys.ToLookup(key => kinds.Contains(RecordKey.KindOf(key.Span)));
         if (Tombstones.IsOfFirstPass(step))
@@ -111,11 +106,11 @@ internal sealed class TombstonePurger(
             return;
         }
 
-        var location = await Router.LocateAsync(grain, stateName, stopping);
-        if (await Router.ReadAsync(location, RaftReadOptions.Linearizable, stopping) is { Exists: false } found)
+        var location = await router.LocateAsync(grain, stateName, stopping);
+        if (await router.ReadAsync(location, RaftReadOptions.Linearizable, stopping) is { Exists: false } found)
         {
             var operation = OperationId.RewriteOf(found.Version, found.Operation.Serializer);
-            await Router.ProposeAsync(
+            await router.ProposeAsync(
                 location,
                 GroupRouter.RewriteOf(location, found) with
                 {

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
 using Orleans.Storage;
 using Orleans.Transactions;
@@ -23,8 +22,21 @@ namespace Orleans.Raft.Storage.States;
 /// </para>
 /// </remarks>
 /// <param name="provider">The provider's name.</param>
-/// <param name="services">The silo's services.</param>
-internal sealed class StateAccess(string provider, IServiceProvider services)
+/// <param name="router">Finds the group of a state.</param>
+/// <param name="serializers">Reads its records.</param>
+/// <param name="settler">Settles transactions.</param>
+/// <param name="storage">Gets the provider's grain storage, which is created after its parts.</param>
+/// <param name="active">Deactivates grains; null outside a silo of a cluster.</param>
+/// <param name="time">The clock.</param>
+internal sealed class StateAccess(
+    string provider,
+    GroupRouter router,
+    StateSerializers serializers,
+    ITransactionSettler settler,
+    Func<IGrainStorage> storage,
+    ActiveGrains? active,
+    TimeProvider time
+)
 {
     private const RaftReadOptions Current = RaftReadOptions.Linearizable;
 
@@ -36,14 +48,8 @@ internal sealed class StateAccess(string provider, IServiceProvider services)
     private static readonly TimeSpan BriefLimit = TimeSpan.FromSeconds(1);
     private static readonly Backoff Pauses = new(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(500));
 
-    private readonly GroupRouter _router = services.GetRequiredKeyedService<GroupRouter>(provider);
-    private readonly StateSerializers _serializers = services.GetRequiredKeyedService<StateSerializers>(provider);
-    private readonly TimeProvider _time = SiloTime.Of(services);
-
     /// <summary>The records as they are stored.</summary>
-    public StateRecords Records => field ??= new(_router, _serializers);
-
-    private ITransactionSettler Settler => field ??= services.GetRequiredService<ITransactionSettler>();
+    public StateRecords Records => field ??= new(router, serializers);
 
     public bool IsTransactional(RaftStateId id) => TransactionalClassOf(id) is not null;
 
@@ -73,7 +79,7 @@ internal sealed class StateAccess(string provider, IServiceProvider services)
             return type.ValueOf(stored) is null ? null : record;
         }
 
-        var limit = Deadline.After(SettlingLimit, _time);
+        var limit = Deadline.After(SettlingLimit, time);
         for (var attempt = 0; await TrySettleAsync(id, cancellationToken) is { } failure; attempt++)
         {
             if (!await limit.TryPauseAsync(Pauses.After(attempt), cancellationToken))
@@ -158,8 +164,7 @@ internal sealed class StateAccess(string provider, IServiceProvider services)
         }
 
         Task ClearAsync<T>() =>
-            services
-                .GetRequiredKeyedService<IGrainStorage>(provider)
+            storage()
                 .ClearStateAsync(
                     found.Id.StateName,
                     found.Id.GrainId,
@@ -178,17 +183,17 @@ internal sealed class StateAccess(string provider, IServiceProvider services)
 
     /// <inheritdoc cref="ActiveGrains.DeactivateAsync"/>
     public Task<Deactivation> DeactivateAsync(IEnumerable<GrainId> grains, CancellationToken cancellationToken) =>
-        ActiveGrains.Of(services)?.DeactivateAsync(grains, cancellationToken)
+        active?.DeactivateAsync(grains, cancellationToken)
         ?? Task.FromResult(new Deactivation(WasActive: false, Unreached: []));
 
     private StoredClass? TransactionalClassOf(RaftStateId id) =>
-        _serializers.StoredClassOf(id) is { IsTransactional: true } type && Settler.Serves(provider) ? type : null;
+        serializers.StoredClassOf(id) is { IsTransactional: true } type && settler.Serves(provider) ? type : null;
 
     private async Task<RaftException?> TrySettleAsync(RaftStateId id, CancellationToken cancellationToken)
     {
         try
         {
-            await Settler.SettleAsync(id, cancellationToken);
+            await settler.SettleAsync(id, cancellationToken);
             return null;
         }
         catch (RaftUnavailableException exception)
@@ -199,11 +204,11 @@ internal sealed class StateAccess(string provider, IServiceProvider services)
 
     private async Task<(FoundState? Found, RaftException? Obstacle)> TryComeToRestAsync(
         RaftStateId id,
-        TimeSpan time,
+        TimeSpan allowed,
         CancellationToken cancellationToken
     )
     {
-        var limit = Deadline.After(time, _time);
+        var limit = Deadline.After(allowed, time);
         RaftException? obstacle = null;
         for (var attempt = 0; ; attempt++)
         {
@@ -224,8 +229,8 @@ internal sealed class StateAccess(string provider, IServiceProvider services)
     // Null if transactions need the record.
     private async Task<FoundState?> TryReadSettledAsync(RaftStateId id, CancellationToken cancellationToken)
     {
-        var location = await _router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
-        var found = FoundState.Of(id, await _router.ReadAsync(location, Current, cancellationToken));
+        var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
+        var found = FoundState.Of(id, await router.ReadAsync(location, Current, cancellationToken));
         if (TransactionalClassOf(id) is not { } type || found.Stored is not { Exists: true, Damage: null } stored)
         {
             return found;

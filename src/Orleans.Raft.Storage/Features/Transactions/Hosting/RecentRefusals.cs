@@ -9,16 +9,15 @@ namespace Orleans.Raft.Storage.Transactions;
 /// The latest commits that the storage has refused to this silo's managers. The <see cref="RefusalFilter"/> asks for
 /// them at once. A caller of <c>RunTransaction</c> has no such filter, and finds the cause in the log.
 /// </summary>
-internal sealed partial class RecentRefusals(IServiceProvider services)
+internal sealed partial class RecentRefusals(ILogger logger)
 {
     private const int MaxCount = 1024;
 
     private readonly ConcurrentQueue<OrleansTransactionAbortedException> _latest = new();
-    private readonly ILogger _logger = services.GetSummarizedLog<RecentRefusals>();
 
     public void Add(GrainId manager, OrleansTransactionAbortedException refusal)
     {
-        LogRefused(_logger, manager.Type, refusal.Message);
+        LogRefused(logger, manager.Type, refusal.Message);
         _latest.Enqueue(refusal);
         if (_latest.Count > MaxCount)
         {

@@ -15,35 +15,6 @@ namespace Orleans.Raft.Storage.Transactions;
 /// <summary>Creates the transactional states of grains. It leaves those in other storages to Orleans.</summary>
 internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITransactionalStateFactory
 {
-    /// <summary>Adds the feature. Orleans' <c>UseTransactions</c> may come before or after.</summary>
-    public static void AddTo(IServiceCollection services)
-    {
-        if (services.Any(static service => service.ServiceType == typeof(ITransactionSettler)))
-        {
-            return;
-        }
-
-        services.AddSingleton<ITransactionSettler>(provider =>
-        {
-            var factory = services.Last(static one => one.ServiceType == typeof(ITransactionalStateFactory));
-            return new TransactionSettler(provider, factory.ImplementationType != typeof(TransactionalStates));
-        });
-        services.AddSingleton<RecentRefusals>().AddSummarizedLog<RecentRefusals>(["GrainType"]);
-        services.AddSummarizedLog<GrainPeers>(["GrainType"]);
-        services.AddSummarizedLog<TransactionSweeper>([]);
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, TransactionSweeper>();
-
-        // An application's own factory stays.
-        if (
-            services.LastOrDefault(static one => one.ServiceType == typeof(ITransactionalStateFactory))
-                is not { } former
-            || former.ImplementationType == typeof(TransactionalStateFactory)
-        )
-        {
-            services.AddTransient<ITransactionalStateFactory, TransactionalStates>();
-        }
-    }
-
     /// <inheritdoc/>
     public ITransactionalState<TState> Create<TState>(TransactionalStateConfiguration config)
         where TState : class, new()

@@ -2,10 +2,11 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
-using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
 
-namespace Orleans.Raft.Storage.Provider;
+namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>Registers the parts of expiry.</summary>
 internal static class ExpiryRegistration
@@ -13,7 +14,7 @@ internal static class ExpiryRegistration
     /// <summary>Adds a provider's expiry, and with the first one what all providers of a silo share.</summary>
     public static void AddExpiry(this IServiceCollection services, string name)
     {
-        services.AddKeyedSingleton(name, (provider, _) => RaftGrainStorageFactory.CreateExpiry(provider, name));
+        services.AddPart(name, Create);
         services.AddSingleton(provider => provider.GetRequiredKeyedService<StateExpiry>(name));
         if (services.Any(static service => service.ServiceType == typeof(ClusterClock)))
         {
@@ -28,6 +29,19 @@ internal static class ExpiryRegistration
         services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<ExpiryManagement>());
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ExpirySweeper>();
     }
+
+    /// <summary>A provider's expiry; null if it declares none.</summary>
+    public static StateExpiry? Find(ProviderParts parts) =>
+        parts.Options.Indexes.Any(static index => index is RaftExpiry) ? parts.Own<StateExpiry>() : null;
+
+    private static StateExpiry Create(ProviderParts parts) =>
+        new(
+            parts.Own<LocalIndexes>(),
+            parts.Router,
+            parts.Own<StateRecords>(),
+            new ProviderOutbox(parts.Name, parts.Options, parts.Silo),
+            parts.Shared<ExpiryServices>()
+        );
 
     private static bool IsOfCluster(IServiceProvider services) =>
         IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;

@@ -1,0 +1,29 @@
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Orleans.Raft.Storage.Erasure;
+
+/// <summary>Registers a provider's part in erasures.</summary>
+internal static class ErasureRegistration
+{
+    /// <summary>Adds it, and with the first one what all providers of a silo share.</summary>
+    /// <param name="services">The silo's services.</param>
+    /// <param name="name">The provider.</param>
+    /// <param name="longestLifeOf">How long a row outlives a retention at most.</param>
+    public static void AddErasures(
+        this IServiceCollection services,
+        string name,
+        Func<TimeSpan, TimeSpan?> longestLifeOf
+    )
+    {
+        RaftErasures.AddTo(services);
+        services.AddSingleton(silo =>
+        {
+            var options = new ProviderParts(silo, name).Options;
+            return new ErasedStates(name, silo)
+            {
+                KeyRetention = options.Move is null ? longestLifeOf(options.ClearedStateRetention) : null,
+                FeedRetention = longestLifeOf(options.ChangeRetention),
+            };
+        });
+    }
+}
