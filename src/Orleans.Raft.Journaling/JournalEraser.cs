@@ -100,8 +100,7 @@ internal sealed class JournalEraser(RaftJournalStorage storage)
             );
         }
 
-        ValueTask<List<Row>> ListAsync() =>
-            storage.Rows.ListAsync(JournalKeys.AllLoose, cancellationToken).ToListAsync(cancellationToken);
+        Task<List<Row>> ListAsync() => storage.Rows.ReadTableAsync(JournalKeys.Loose, cancellationToken);
 
         static bool IsDropped(Row row) => LooseRun.Parser.ParseFrom(row.Value.Span).Parts == 0;
     }

@@ -147,6 +147,29 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
         }
     }
 
+    /// <summary>All rows of a table that sorts by slot, from all groups. Each page is as of its own moment.</summary>
+    public Task<List<Row>> ReadTableAsync(byte table, CancellationToken cancellationToken)
+    {
+        return FollowAsync(ReadGroupsAsync, cancellationToken);
+
+        // A group refuses a range that has a slot of another one.
+        async Task<List<Row>> ReadGroupsAsync(HashRing ring, CancellationToken token)
+        {
+            var rows = new List<Row>();
+            foreach (var (group, slots) in ring.Owners.PartsOf(SlotMap.All))
+            {
+                var range = new KeyRange(StartOf(slots.First), StartOf(slots.Last + 1));
+                var query = new RowQuery([range], RowRangeReader.PageBytes) { IsLive = true };
+                rows.AddRange(await PagesAsync(query, page => AskAsync(group, page, token)).ToListAsync(token));
+            }
+
+            return rows;
+        }
+
+        byte[] StartOf(int slot) =>
+            slot == SlotMap.Count ? [(byte)(table + 1)] : RowKey.Create(table, (uint)slot << RowKey.SlotShift, []);
+    }
+
     /// <summary>All rows as records, group by group. Each group is read as of one log index.</summary>
     /// <param name="before">How far an earlier run has come.</param>
     /// <param name="recordOf">Converts a row.</param>

@@ -3,6 +3,7 @@ using Orleans.DurableJobs;
 using Orleans.Hosting;
 using Orleans.Journaling;
 using Orleans.Journaling.Json;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Rows;
 using Xunit;
 
@@ -57,6 +58,31 @@ public sealed class ErasedJournalTests(ErasedJournalTests.Shared shared) : IClas
     }
 
     [Fact]
+    public async Task The_parts_of_deleted_journals_are_removed_from_all_groups_while_those_split()
+    {
+        string[] ids = [.. Enumerable.Range(0, 12).Select(static number => $"ledger/split-{number}")];
+        foreach (var journal in ids.Select(Silo.Open))
+        {
+            for (var runs = 0; runs < 3; runs++)
+            {
+                await journal.AppendAsync(JournalSilo.Bytes(new string('x', JournalParts.MaxBytes + 1)), None);
+            }
+
+            await journal.DeleteAsync(None);
+        }
+
+        var management = Silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IRaftManagementGrain>(0);
+        var splitting = management.SplitGroupAsync(FamilySettings.Journals, 0);
+        do
+        {
+            await Silo.Services.GetRequiredService<IJournalList>().RemoveLeftoversAsync(static _ => false, None);
+        } while (!splitting.IsCompleted);
+
+        await splitting;
+        Assert.All(await Task.WhenAll(ids.Select(Silo.CountPartsAsync)), static parts => Assert.Equal(0, parts));
+    }
+
+    [Fact]
     public async Task A_canceled_call_ends_its_wait_and_not_the_erasure()
     {
         await Silo.Open("ledger/carol").AppendAsync(JournalSilo.Bytes("secret"), None);
@@ -94,9 +120,9 @@ public sealed class ErasedJournalTests(ErasedJournalTests.Shared shared) : IClas
         public JournalSilo Silo { get; } =
             new()
             {
-                Groups = 1,
+                Groups = 3,
                 More = static silo =>
-                    silo.AddRaftGrainStorage("Default", static options => options.Groups = 1)
+                    silo.AddRaftGrainStorage("Default", static options => options.Groups = 2)
                         .UseJsonJournalFormat(LedgerJson.Default)
                         .UseRaftDurableJobs(),
             };

@@ -21,7 +21,7 @@ internal static class JournalKeys
     private const byte Parts = StoredTags.JournalRows.Parts;
 
     /// <summary>By journal and run: a <see cref="LooseRun"/>.</summary>
-    private const byte Loose = StoredTags.JournalRows.Loose;
+    public const byte Loose = StoredTags.JournalRows.Loose;
 
     private const int DigestSize = 12;
 
