@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
@@ -21,7 +22,7 @@ internal enum KeyKind
 /// </summary>
 internal sealed class GrainKeys(IServiceProvider services)
 {
-    private readonly Dictionary<string, (Type? Class, KeyKind Kind)> _types = [];
+    private readonly ConcurrentDictionary<string, (Type? Class, KeyKind Kind)> _types = new();
 
     /// <summary>Those of the silo whose classes it knows.</summary>
     public IServiceProvider Services => services;
