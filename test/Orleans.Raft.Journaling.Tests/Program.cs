@@ -25,6 +25,11 @@ internal static class Program
             People.AddTo(builder);
         }
 
+        if (builder.Configuration[WaySilo.Setting] is not null)
+        {
+            WaySilo.AddTo(builder);
+        }
+
         builder.Services.Configure<ClusterMembershipOptions>(builder.Configuration.GetSection("Membership"));
         using var host = builder.Build();
         await host.StartAsync();

@@ -1,0 +1,180 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace Orleans.Raft.Journaling.Tests;
+
+/// <summary>
+/// Every way to a state beside its grain must give the grain's answer: for each kind of state and of key, when the
+/// cluster is quiet, right after all its silos were killed under load, and during a split. The ways are the rows of
+/// <see cref="Ways"/>, and the kinds are in <see cref="CellClass"/>.
+/// </summary>
+[Trait("Verdict", "Safety")]
+public sealed class WayTests(ITestOutputHelper output)
+{
+    private static readonly string[] Moments = ["quiet", "killed", "split"];
+
+    // With the kinds of keys in turn.
+    private static readonly CellClass[] EachKind =
+    [
+        .. CellClass.Kinds.Select(static (kind, at) => new CellClass(kind, CellClass.Keys[at % CellClass.Keys.Length])),
+    ];
+
+    [Fact]
+    [Trait("Suite", "Slow")]
+    public Task Each_way_gives_the_answer_of_the_grain_for_each_kind_of_state() =>
+        RunAsync(EachKind, costly: [.. EachKind.Where(static type => type.Kind is "Transactional")]);
+
+    [Fact]
+    [Trait("Suite", "Nightly")]
+    public Task Each_way_gives_the_answer_of_the_grain_for_each_kind_of_state_with_each_kind_of_key() =>
+        RunAsync(CellClass.All, costly: EachKind);
+
+    private async Task RunAsync(CellClass[] classes, CellClass[] costly)
+    {
+        await using var rig = new SiloRig { Program = typeof(Program).Assembly.Location };
+        rig.Settings.Remove("Orleans:GrainStorage:raft:ProviderType");
+        rig.Settings[WaySilo.Setting] = Directory.CreateDirectory(rig.PathOf("ways")).FullName;
+        rig.Settings["Orleans:Journaling:Default:ProviderType"] = "Raft";
+        rig.Settings["Orleans:Journaling:Default:Groups"] = "2";
+        rig.Settings[WaySilo.ClassesSetting] = string.Join(' ', classes.Select(static type => type.GrainType));
+        await StartAsync(rig);
+        using var ways = new Ways(rig);
+        var wrong = new ConcurrentQueue<string>();
+        foreach (var (number, moment) in Moments.Index())
+        {
+            List<Cell> cells =
+            [
+                .. from way in ways.All.Index()
+                from type in classes
+                where way.Item.Suits(type) && (!way.Item.IsCostly || costly.Contains(type))
+                select new Cell(way.Item, type, number: 1000 + (100 * number) + way.Index),
+            ];
+            await Task.WhenAll(cells.Select(ways.AddAsync));
+
+            // The feed's consumer then continues from before the load.
+            await Ways.InsistAsync(ways.PullAsync);
+            await (moment is "killed" ? KillUnderLoadAsync(rig, cells) : Task.CompletedTask);
+            var splitting = moment is "split" ? SplitAsync(ways) : Task.CompletedTask;
+            foreach (var together in cells.GroupBy(static cell => cell.Way.ChangesAll).OrderBy(static one => one.Key))
+            {
+                // No grain is asked before all ways have answered, since that would settle its transactions.
+                ways.Begin([.. together]);
+                var answers = await Task.WhenAll(together.Select(AnswerAsync));
+                await Task.WhenAll(together.Zip(answers, (cell, answer) => CheckAsync(moment, cell, answer)));
+            }
+
+            await splitting;
+        }
+
+        Assert.True(wrong.IsEmpty, string.Join('\n', wrong.Order()));
+
+        async Task<(long Own, long? Twin)> AnswerAsync(Cell cell)
+        {
+            var began = Stopwatch.GetTimestamp();
+            var answer = await ways.AnswersOfAsync(cell);
+            output.WriteLine($"{DateTime.UtcNow:T} {cell.Way.Name}, {cell.Grain}: {Stopwatch.GetElapsedTime(began)}");
+            return answer;
+        }
+
+        async Task CheckAsync(string moment, Cell cell, (long Own, long? Twin) answer)
+        {
+            var name = $"{moment}, {cell.Way.Name}, {cell.Class.Kind}, {cell.Class.Key}";
+            var own = await ways.AskGrainAsync(cell.Grain);
+            if (own != answer.Own || (cell.Way.OnlyReads && own < cell.Acknowledged))
+            {
+                wrong.Enqueue($"{name}: {answer.Own}, the grain has {own}, and {cell.Acknowledged} were acknowledged");
+            }
+
+            if (!cell.Class.IsTransactional)
+            {
+                return;
+            }
+
+            // The twin took part in each transaction of the cell's grain, and only a restore of all may change it.
+            var twin = await ways.AskGrainAsync(cell.Twin);
+            if (twin != (answer.Twin ?? twin) || (!cell.Way.ChangesAll && twin < cell.Acknowledged))
+            {
+                wrong.Enqueue(
+                    $"{name}, twin: {answer.Twin}, the grain has {twin}, of {cell.Acknowledged} acknowledged"
+                );
+            }
+        }
+    }
+
+    private static async Task StartAsync(SiloRig rig)
+    {
+        rig.Launch(1, 2, 3);
+        await Task.WhenAll(rig.Running.Select(static silo => silo.ExpectAsync("describe any", ";")));
+        await rig.ConnectAsync();
+    }
+
+    private static async Task SplitAsync(Ways ways)
+    {
+        for (var group = 0; group < WaySilo.Groups; group++)
+        {
+            await ways.Silo.SplitAsync(group);
+        }
+    }
+
+    // Each transactional grain is always in a transaction, and the others take turns.
+    private static async Task KillUnderLoadAsync(SiloRig rig, List<Cell> cells)
+    {
+        using var killed = new CancellationTokenSource();
+        var load = Task.WhenAll(
+            cells.GroupBy(static cell => cell.Class.IsTransactional ? (object)cell : cell.Class.Kind).Select(WorkAsync)
+        );
+        await Until.TrueAsync(() => load.IsCompleted || cells.TrueForAll(static cell => cell.Acknowledged >= 2));
+        await rig.KillAsync(1, 2, 3);
+        await killed.CancelAsync();
+        await load;
+
+        // A call that the client still holds must not reach the new silos.
+        await rig.DisconnectAsync();
+        await StartAsync(rig);
+
+        async Task WorkAsync(IEnumerable<Cell> own)
+        {
+            while (!killed.IsCancellationRequested)
+            {
+                foreach (var cell in own)
+                {
+                    var adding = rig.Client.GetGrain<ICellGrain>(cell.Grain).AddAsync(cell.Twin);
+                    if (await Record.ExceptionAsync(() => adding.WaitAsync(killed.Token)) is null)
+                    {
+                        cell.Acknowledged++;
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// <summary>One way on one grain, which no other way changes.</summary>
+internal sealed class Cell(Way way, CellClass type, int number)
+{
+    public Way Way => way;
+
+    public CellClass Class => type;
+
+    public GrainId Grain { get; } = IdOf(type, number);
+
+    /// <summary>The other grain in the transactions of a transactional one.</summary>
+    public GrainId Twin { get; } = IdOf(type, number + 50);
+
+    /// <summary>How often both are known to have added 1.</summary>
+    public int Acknowledged { get; set; }
+
+    private static GrainId IdOf(CellClass type, int number) =>
+        GrainId.Create(
+            type.GrainType,
+            type.Key switch
+            {
+                "Text" => IdSpan.Create($"cell/{number}"),
+                "Integer" => GrainIdKeyExtensions.CreateIntegerKey(number),
+                "Guid" => GrainIdKeyExtensions.CreateGuidKey(new Guid(number, 1, 2, new byte[8])),
+                _ => GrainIdKeyExtensions.CreateIntegerKey(number, "eu"),
+            }
+        );
+}
