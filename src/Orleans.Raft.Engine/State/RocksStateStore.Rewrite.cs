@@ -38,6 +38,9 @@ internal sealed partial class RocksStateStore
         string[] files = [.. EngineOwnedFiles.OfState(_path, "*.sst"), .. manifests];
         await AwaitReadersAsync(() => files.Except(ListTables()).All(EngineDirectory.IsGone), cancellationToken)
             .ConfigureAwait(false);
+
+        // Earlier releases have let RocksDB log the keys at which compactions pause.
+        Array.ForEach(EngineOwnedFiles.OfState(_path, "LOG.old.*"), File.Delete);
     }
 
     // A flush changes the manifest, which is replaced if it exceeds its limit.

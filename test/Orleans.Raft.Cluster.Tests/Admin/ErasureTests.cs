@@ -69,6 +69,9 @@ public sealed class ErasureTests : IDisposable
         await scene.ExpectAsync("backup create --name before");
         Assert.All([0, 1, 2], silo => Assert.NotEmpty(FilesWith(_secret, scene.DirectoryOf(silo))));
 
+        // As RocksDB's log of an earlier release, which has keys.
+        var manifest = Directory.GetFiles(scene.DirectoryOf(0), "MANIFEST-*", SearchOption.AllDirectories)[0];
+        await File.WriteAllTextAsync(Path.Combine(Path.GetDirectoryName(manifest)!, "LOG.old.1"), _secret);
         const string Erase = "erase --prefix tenant-7/ --stream events/mail/alice";
         await scene.ExpectAsync($"{Erase} --dry-run", 0, "1 reminder of basket, 2 states of basket");
         await scene.ExpectAsync(Erase, 1, "Not confirmed", input: "no\n");

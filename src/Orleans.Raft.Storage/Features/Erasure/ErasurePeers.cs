@@ -41,6 +41,9 @@ internal sealed class ErasurePeers(IFeatureHost raft, LocalActivations activatio
 
                     // A silo without Raft has neither files nor grains with such states.
                     { IsMissing: false } => true,
+                    _ when !raft.Peers.IsGone(silo) => throw new RaftUnavailableException(
+                        $"The silo {silo} does not answer: {reply.Reason}. It is asked again."
+                    ),
                     _ => throw new RaftUnavailableException(
                         $"The silo {silo} does not answer: {reply.Reason}. Start it, or remove it from the cluster and "
                             + "destroy its disk."

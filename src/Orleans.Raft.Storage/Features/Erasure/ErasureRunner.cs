@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text;
 using Google.Protobuf;
 using Microsoft.Extensions.DependencyInjection;
@@ -25,12 +26,27 @@ internal sealed partial class ErasureRunner(
     ErasurePeers peers,
     IServiceProvider services,
     ILogger<ErasureRunner> logger
-) : ILifecycleParticipant<ISiloLifecycle>
+) : ILifecycleParticipant<ISiloLifecycle>, IHealthFindings
 {
     private const int MaxPasses = 5;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly Backoff Pauses = new(Interval, TimeSpan.FromSeconds(15));
+
+    // A restart of a silo or a short split holds an erasure up for less.
+    private static readonly TimeSpan FailingTime = TimeSpan.FromSeconds(30);
+
+    // Of the erasures that run here and whose last attempt has failed.
+    private readonly ConcurrentDictionary<Guid, (Deadline Reported, string Obstacle)> _failing = new();
+
+    /// <inheritdoc/>
+    public IEnumerable<Finding> Find() =>
+        from one in _failing
+        where one.Value.Reported.HasPassed
+        select Finding.Degraded(
+            $"The erasure {one.Key} has not been able to continue. {one.Value.Obstacle}",
+            Remedies.ErasureFailing()
+        );
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
@@ -66,6 +82,7 @@ internal sealed partial class ErasureRunner(
                 await run.Stop.CancelAsync();
                 await run.Task;
                 run.Stop.Dispose();
+                _failing.TryRemove(id, out var _);
             }
 
             foreach (var id in due.Except(runs.Keys).ToList())
@@ -101,7 +118,12 @@ internal sealed partial class ErasureRunner(
 
         try
         {
-            await (job.Deleted is null ? DeleteAsync(job, target, stopping) : Task.CompletedTask);
+            if (job.Deleted is null)
+            {
+                await DeleteAsync(job, target, stopping);
+                _failing.TryRemove(id, out _);
+            }
+
             await RewriteAsync(stopping);
             var now = raft.Time.GetUtcNow();
             await store.ChangeAsync(id, one => one with { Target = null, Completed = now, Obstacle = null }, stopping);
@@ -115,6 +137,10 @@ internal sealed partial class ErasureRunner(
                 key.Length == 0
                     ? exception.Message
                     : exception.Message.Replace($"/{key}", "/…", StringComparison.Ordinal);
+            var reported = _failing.TryGetValue(id, out var before)
+                ? before.Reported
+                : Deadline.After(FailingTime, raft.Time);
+            _failing[id] = (reported, obstacle);
             if (obstacle != job.Obstacle)
             {
                 LogWaiting(id, obstacle);

@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
@@ -28,7 +29,11 @@ internal sealed class RaftErasures(IFeatureHost raft, ErasureStore store, Erased
         {
             services.AddSingleton<ErasureStore>().AddSingleton<ErasedItems>().AddSingleton<ErasurePeers>();
             services.AddSingleton<IRaftErasures, RaftErasures>();
-            services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, ErasureRunner>();
+            services.AddSingleton<ErasureRunner>();
+            services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<ErasureRunner>());
+            services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static one =>
+                one.GetRequiredService<ErasureRunner>()
+            );
         }
     }
 

@@ -595,6 +595,10 @@ internal static class Remedies
                 + $"that type. If these states are meant to stay, run 'orleans-raft index drop {expiry}'."
         );
 
+    /// <summary>An erasure keeps failing.</summary>
+    public static Remedy ErasureFailing() =>
+        new("erasure-failing", "Remove that cause. The erasure then completes by itself.");
+
     /// <summary>An index answers no queries, or lacks states.</summary>
     public static Remedy IndexFailing() =>
         new(
