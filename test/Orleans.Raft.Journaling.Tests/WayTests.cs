@@ -22,7 +22,7 @@ public sealed class WayTests(ITestOutputHelper output)
     ];
 
     [Fact]
-    [Trait("Suite", "Slow")]
+    [Trait("Suite", "Nightly")]
     public Task Each_way_gives_the_answer_of_the_grain_for_each_kind_of_state() =>
         RunAsync(EachKind, costly: [.. EachKind.Where(static type => type.Kind is "Transactional")]);
 

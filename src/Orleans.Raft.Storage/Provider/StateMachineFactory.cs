@@ -24,6 +24,7 @@ internal static class StateMachineFactory
         MigrationRows.RowKinds,
         Tombstones.RowKinds,
         FeedRows.RowKinds,
+        ErasureFence.RowKinds,
     }
         .SelectMany(static kinds => kinds)
         .ToDictionary(static kind => kind.Tag)
@@ -42,10 +43,11 @@ internal static class StateMachineFactory
         var tombstones = new Tombstones(storedConstants, layout);
         var unique = new UniqueCheck(indexes);
         var feed = new FeedRows(storedConstants, origin.Id.Index);
+        var erasures = new ErasureFence(storedConstants);
         var writes = new WriteDecider(
             storedConstants,
             gate: migration,
-            checks: [tombstones, unique],
+            checks: [tombstones, erasures, unique],
             effects: [indexes, migration, tombstones, unique, feed]
         );
         var states = new StateHandler(storedConstants, layout, gate: migration, writes);
@@ -66,6 +68,7 @@ internal static class StateMachineFactory
                 [Tags.Migration] = migration,
                 [Tags.Purge] = tombstones,
                 [Tags.Feed] = feed,
+                [Tags.ErasureFence] = erasures,
                 [Tags.Batch] = new StateBatchCommand(writes),
                 [Tags.ImportBatch] = new StateBatchCommand(writes),
             }

@@ -52,6 +52,7 @@ internal static class StoredTags
         public const byte Batch = 120;
         public const byte ImportBatch = 121;
         public const byte Feed = 130;
+        public const byte ErasureFence = 140;
     }
 
     /// <summary>The same in a group of reminders, streams or journals.</summary>
@@ -138,6 +139,7 @@ internal static class StoredTags
         public const byte FeedHead = 130;
         public const byte FeedChange = 131;
         public const byte FeedTail = 132;
+        public const byte ErasureFence = 140;
     }
 
     /// <summary>The byte after the id in a row of <see cref="StateRows.IndexEntry"/>. Entries have 0 to 2.</summary>

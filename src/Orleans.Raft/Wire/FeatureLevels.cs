@@ -66,6 +66,9 @@ internal static class FeatureLevels
     /// <summary>The catalog records a pause of the autopilot, and tells a drained silo from a removed one.</summary>
     public const int OperatorHolds = 17;
 
+    /// <summary>Groups refuse the writes of an import that has missed an erasure.</summary>
+    public const int ErasureFences = 18;
+
     /// <summary>The highest that these binaries know: that of release 0.8.0.</summary>
     public const int Known = 18;
 
@@ -81,7 +84,7 @@ internal static class FeatureLevels
     public const int OfVoters = 12;
 
     /// <summary>The features that wait for <see cref="Known"/>.</summary>
-    public const string AboveFloor = "those that the changelog of 0.8.0 names";
+    public const string AboveFloor = "the refusal of imports that have missed an erasure";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

@@ -58,7 +58,7 @@ internal static class StateBatches
             }
 
             var at = await router.LocateAsync(state.Record.GrainId, state.Record.StateName, cancellationToken);
-            var insert = import.InsertOf(at, state.Record);
+            var insert = import.InsertOf(at, state.Record) with { ErasureFence = import.CheckedKeys.FenceOf(at) };
             small.Add((place, at.Group));
             writes.Add((state.Record, insert with { IndexKeys = state.IndexKeys, Fence = import.FenceOf(at) }));
         }

@@ -38,7 +38,7 @@ internal sealed partial class StateCopier(
     public async Task<RaftImportProgress> ImportAsync<T>(
         (IGrainStorage Storage, string StateName) source,
         IAsyncEnumerable<GrainId> grains,
-        (StateImport Import, StateSerializer Writer, ErasedKeys Erased) target,
+        (StateImport Import, StateSerializer Writer) target,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
     )
@@ -77,7 +77,7 @@ internal sealed partial class StateCopier(
             }
 
             target.Import.Holds?.Pass(grain, stateName);
-            if (target.Erased.Contains(grain))
+            if ((await target.Import.ErasedAsync(stopping)).Contains(grain))
             {
                 return ImportOutcome.Erased;
             }

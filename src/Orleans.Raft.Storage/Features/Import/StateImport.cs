@@ -29,6 +29,12 @@ internal sealed class StateImport(
     /// <summary>Null in the restore of a cluster, whose records replace others as they are.</summary>
     public StateAccess? Access { get; init; }
 
+    /// <summary>Null if it writes erased grains too.</summary>
+    public SharedErasedKeys? Erasures { get; init; }
+
+    /// <summary>What the caller has checked the states of a batch against.</summary>
+    public ErasedKeys CheckedKeys { get; init; } = ErasedKeys.None;
+
     /// <summary>Whether it stores a state although another one has its value in a unique index.</summary>
     public bool IsRestore { get; init; }
 
@@ -79,6 +85,10 @@ internal sealed class StateImport(
         return OutcomeOf(presence) ?? OutcomeOfReplacing(presence);
     }
 
+    /// <summary>The grains that it leaves out.</summary>
+    public async ValueTask<ErasedKeys> ErasedAsync(CancellationToken cancellationToken) =>
+        Erasures is null ? ErasedKeys.None : await Erasures.GetAsync(cancellationToken);
+
     /// <summary>The command that writes a state if it has no record.</summary>
     public GrainCommand InsertOf(StateLocation location, RaftStateRecord state)
     {
@@ -101,11 +111,18 @@ internal sealed class StateImport(
         var written = ImportOutcome.Written;
         for (var attempt = 1; ; attempt++)
         {
+            var erased = await ErasedAsync(cancellationToken);
+            if (erased.Contains(state.GrainId))
+            {
+                return ImportOutcome.Erased;
+            }
+
             GrainAnswer answer;
             var fence = FenceOf(location);
+            command = command with { Fence = fence, ErasureFence = erased.FenceOf(location) };
             try
             {
-                answer = await SendAsync(state, location, command with { Fence = fence }, cancellationToken);
+                answer = await SendAsync(state, location, command, cancellationToken);
             }
             catch (OutcomeUnknownException) when (attempt < ImportRun.MaxAttempts)
             {
@@ -127,6 +144,9 @@ internal sealed class StateImport(
                     return ImportOutcome.Untraced;
                 case { Result: GrainResult.Fenced }:
                     Fences.Learn(location, answer.Fence);
+                    continue;
+                case { Result: GrainResult.MissedErasure }:
+                    Erasures!.OnOutdated(erased);
                     continue;
                 case { Result: not GrainResult.Conflict }:
                     answer.RequireDeclared(IdOf(state));

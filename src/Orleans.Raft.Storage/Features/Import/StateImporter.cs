@@ -94,9 +94,6 @@ internal sealed class StateImporter(
     private const int ParallelRows = 32;
     private const int MaxNamedRefusals = 5;
 
-    // How long an import goes on without knowing of a new erasure.
-    private static readonly TimeSpan ErasedKeysAge = TimeSpan.FromSeconds(10);
-
     private readonly ConcurrentDictionary<GrainType, ImportedClass[]> _classes = new();
 
     public required StateAccess Access { get; init; }
@@ -155,7 +152,7 @@ internal sealed class StateImporter(
             keepsCleared && !options.DryRun && source is not ImportSource.Part
                 ? await ImportHolds.BeginAsync(new(parts.Router, time), cancellationToken)
                 : null;
-        var run = new Run(options, source, holds);
+        var run = new Run(options, source, holds, options.IncludeErased ? null : new(parts.Router, time));
         var refused = new List<RaftSkippedState>();
         RaftImportProgress counts = default;
         await ChunkPipeline.RunAsync(
@@ -249,7 +246,7 @@ internal sealed class StateImporter(
 
     private async Task DecideAsync(List<ImportRow> chunk, Run run, ChunkTurn turn, CancellationToken stopping)
     {
-        var erased = await ErasedKeysAsync(run, stopping);
+        var erased = run.Erasures is null ? ErasedKeys.None : await run.Erasures.GetAsync(stopping);
         var open = new List<(ImportRow Row, RestoredState State)>();
         foreach (var row in chunk.Where(static row => row.Outcome is null))
         {
@@ -270,7 +267,13 @@ internal sealed class StateImporter(
         {
             var first = open.DistinctBy(static one => one.Row.Id).ToList();
             var states = first.ConvertAll(static one => one.State);
-            var outcomes = await StateBatches.ImportAsync(parts.Router, ImportOf(run, default), states, turn, stopping);
+            var outcomes = await StateBatches.ImportAsync(
+                parts.Router,
+                ImportOf(run, erased, default),
+                states,
+                turn,
+                stopping
+            );
             foreach (var ((row, _), outcome) in first.Zip(outcomes))
             {
                 row.Outcome = outcome;
@@ -349,7 +352,7 @@ internal sealed class StateImporter(
         CancellationToken stopping
     )
     {
-        var import = ImportOf(run, state.IndexKeys);
+        var import = ImportOf(run, ErasedKeys.None, state.IndexKeys);
         if (run.Options.DryRun)
         {
             return await import.PredictAsync(state.Record, stopping);
@@ -365,32 +368,23 @@ internal sealed class StateImporter(
         }
     }
 
-    private StateImport ImportOf(Run run, ReadOnlyMemory<byte> indexKeys) =>
-        new(parts.Router, Unique, storage.MaxStateSize, run.Options.Mode) { IndexKeys = indexKeys, Access = Access };
-
-    private Task<ErasedKeys> ErasedKeysAsync(Run run, CancellationToken stopping)
-    {
-        lock (run.Gate)
+    private StateImport ImportOf(Run run, ErasedKeys checkedKeys, ReadOnlyMemory<byte> indexKeys) =>
+        new(parts.Router, Unique, storage.MaxStateSize, run.Options.Mode)
         {
-            if (run.Erased is not { Until.HasPassed: false })
-            {
-                var reading = run.Options.IncludeErased
-                    ? Task.FromResult(ErasedKeys.None)
-                    : ErasedKeys.ReadAsync(parts.Router, stopping);
-                run.Erased = (reading, Deadline.After(ErasedKeysAge, time));
-            }
+            IndexKeys = indexKeys,
+            Access = Access,
+            Erasures = run.Erasures,
+            CheckedKeys = checkedKeys,
+        };
 
-            return run.Erased.Value.Keys;
-        }
-    }
-
-    private sealed record Run(RaftImportOptions Options, ImportSource Source, ImportHolds? Holds)
+    private sealed record Run(
+        RaftImportOptions Options,
+        ImportSource Source,
+        ImportHolds? Holds,
+        SharedErasedKeys? Erasures
+    )
     {
-        public Lock Gate { get; } = new();
-
         public ChunkOrder Order { get; } = new();
-
-        public (Task<ErasedKeys> Keys, Deadline Until)? Erased { get; set; }
 
         public ExceptionDispatchInfo? Failure { get; set; }
     }

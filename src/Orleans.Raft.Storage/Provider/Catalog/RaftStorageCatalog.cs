@@ -258,11 +258,12 @@ internal sealed class RaftStorageCatalog(
         {
             Holds = holds,
             Access = Access,
+            Erasures = new(router, time),
         };
         var counts = await Foreign.ImportAsync<T>(
             (source, stateName),
             grains,
-            (import, writer, await ErasedKeys.ReadAsync(router, cancellationToken)),
+            (import, writer),
             progress,
             cancellationToken
         );

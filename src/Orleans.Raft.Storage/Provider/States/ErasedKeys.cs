@@ -2,6 +2,8 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Security.Cryptography;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.States;
 
@@ -22,6 +24,9 @@ internal sealed class ErasedKeys
 
     private readonly Dictionary<(Guid Salt, int Length), HashSet<Guid>> _hashes = [];
 
+    // By slot; null until the groups have fences.
+    private ulong[]? _fences;
+
     public static ErasedKeys None { get; } = new();
 
     /// <summary>Whether a record is one of these.</summary>
@@ -37,6 +42,12 @@ internal sealed class ErasedKeys
     public static async Task<ErasedKeys> ReadAsync(GroupRouter router, CancellationToken cancellationToken)
     {
         var erased = new ErasedKeys();
+        var owners = await router.OwnersAsync(cancellationToken);
+        if (HasFences(owners))
+        {
+            erased._fences = await ErasureFence.ReadAsync(owners, cancellationToken);
+        }
+
         await foreach (var (salt, length, hash) in await ListAsync(router, cancellationToken))
         {
             erased._hashes.TryAdd((salt, length), []);
@@ -46,7 +57,7 @@ internal sealed class ErasedKeys
         return erased;
     }
 
-    /// <summary>Records an erasure. It may be repeated.</summary>
+    /// <summary>Records an erasure, after which no import writes its grains. It may be repeated.</summary>
     /// <param name="router">The provider's groups.</param>
     /// <param name="type">The type of the one grain; null for all grains whose keys have a prefix.</param>
     /// <param name="key">That grain's key, or the prefix.</param>
@@ -69,7 +80,15 @@ internal sealed class ErasedKeys
         var command = GrainCommand.Write(location, OperationIds.Next(), WritePrecondition.Absent, new byte[] { 1 });
         var answer = await router.ProposeAsync(location, command, cancellationToken);
         answer.Require(answer.Result is GrainResult.Written or GrainResult.Conflict, id, location);
+        var owners = await router.OwnersAsync(cancellationToken);
+        if (HasFences(owners))
+        {
+            await ErasureFence.RaiseAsync(owners, cancellationToken);
+        }
     }
+
+    /// <summary>What a write must name if it was checked against these keys; null for nothing.</summary>
+    public ulong? FenceOf(StateLocation location) => _fences?[location.Slot];
 
     public bool Contains(GrainId grain)
     {
@@ -89,6 +108,9 @@ internal sealed class ErasedKeys
 
         return false;
     }
+
+    private static bool HasFences(SlotOwners owners) =>
+        owners.Family.Catalog.FeatureLevel >= FeatureLevels.ErasureFences;
 
     private static Guid HashOf(Guid salt, ReadOnlySpan<byte> type, ReadOnlySpan<byte> key)
     {

@@ -63,6 +63,35 @@ public sealed class BulkImportTests : IDisposable
         Assert.Equal(isDryRun ? "cart/1" : "cart/1 cart/30 cart/5", await ListAsync(null, null));
     }
 
+    [Theory]
+    [InlineData(RaftImportMode.AddMissing)]
+    [InlineData(RaftImportMode.Replace)]
+    public async Task A_running_import_writes_no_grain_that_was_erased_since_it_began(RaftImportMode mode)
+    {
+        var router = _services.GetRequiredKeyedService<GroupRouter>("raft");
+
+        var counts = await Catalog.ImportAsync("s", RowsAsync(), new() { Mode = mode });
+
+        Assert.Equal(new RaftImportProgress(1124, 1074, 0, 0) { Erased = 50 }, counts);
+        Assert.Equal("", await ListAsync(null, "77"));
+
+        async IAsyncEnumerable<(GrainId, Cart)> RowsAsync()
+        {
+            await foreach (var row in CartsOf("cart", Enumerable.Range(10_000, 1024)))
+            {
+                yield return row;
+            }
+
+            // The first chunk is written, so the import has read the erased keys.
+            await Until.AsyncTrue(async () => await Catalog.ExportAsync().CountAsync(), static count => count == 1024);
+            await ErasedKeys.AddAsync(router, type: null, "77"u8.ToArray(), default);
+            await foreach (var row in CartsOf("cart", Enumerable.Range(7650, 100)))
+            {
+                yield return row;
+            }
+        }
+    }
+
     [Fact]
     public async Task An_unreadable_row_is_refused_and_the_others_are_written()
     {

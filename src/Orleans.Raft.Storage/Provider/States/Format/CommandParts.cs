@@ -29,6 +29,9 @@ internal static class CommandParts
     /// <summary>The part for <see cref="GrainCommand.Reserved"/>.</summary>
     public const byte Reserved = 132;
 
+    /// <summary>The part for <see cref="GrainCommand.ErasureFence"/>.</summary>
+    public const byte ErasureFence = 133;
+
     /// <summary>Finds that part, without any check of the others.</summary>
     public static PatchBasePart? FindBase(ReadOnlyMemory<byte> parts)
     {
@@ -84,6 +87,10 @@ internal static class CommandParts
                 {
                     return false;
                 }
+            }
+            else if (number == ErasureFence && content.Length == sizeof(ulong))
+            {
+                command = command with { ErasureFence = new ByteReader(content).UInt64() };
             }
             else if (number == Reserved)
             {

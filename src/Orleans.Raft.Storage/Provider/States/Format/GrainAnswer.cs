@@ -40,6 +40,9 @@ internal enum GrainResult : byte
 
     /// <summary>The write lacks the index keys of a unique index. Nothing changed.</summary>
     Undeclared = 121,
+
+    /// <summary>The write is of an import that may not know of an erasure. Nothing changed.</summary>
+    MissedErasure = 140,
 }
 
 /// <summary>

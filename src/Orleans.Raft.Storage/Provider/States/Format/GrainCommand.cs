@@ -94,6 +94,9 @@ internal readonly record struct GrainCommand(
     /// <summary>Which of its values in unique indexes the writer has reserved, from feature level 17 on.</summary>
     public ReadOnlyMemory<byte> Reserved { get; init; }
 
+    /// <summary>The <see cref="States.ErasureFence"/> that an import has read, from feature level 18 on.</summary>
+    public ulong? ErasureFence { get; init; }
+
     /// <summary>XXH64 of a payload.</summary>
     public static ulong ChecksumOf(ReadOnlySpan<byte> payload) => XxHash64.HashToUInt64(payload);
 
@@ -113,6 +116,7 @@ internal readonly record struct GrainCommand(
         var parts = indexKeys + (Fence == 0 ? 0 : CommandParts.HeaderSize + sizeof(ulong));
         parts += Base is null ? 0 : CommandParts.HeaderSize + PatchBasePart.Size;
         parts += Reserved.IsEmpty ? 0 : CommandParts.HeaderSize + Reserved.Length;
+        parts += ErasureFence is null ? 0 : CommandParts.HeaderSize + sizeof(ulong);
         var hasParts = Groups == 0 || parts > 0;
         var size =
             FixedSize
@@ -152,6 +156,13 @@ internal readonly record struct GrainCommand(
             writer.Byte(CommandParts.Fence);
             writer.UInt16(sizeof(ulong));
             writer.UInt64(Fence);
+        }
+
+        if (ErasureFence is { } erasureFence)
+        {
+            writer.Byte(CommandParts.ErasureFence);
+            writer.UInt16(sizeof(ulong));
+            writer.UInt64(erasureFence);
         }
 
         CommandParts.Write(ref writer, CommandParts.Reserved, Reserved.Span);

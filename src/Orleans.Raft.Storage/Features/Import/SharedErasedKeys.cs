@@ -1,0 +1,40 @@
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Import;
+
+/// <summary>The <see cref="ErasedKeys"/> that the writes of one import share.</summary>
+internal sealed class SharedErasedKeys(GroupRouter router, TimeProvider time)
+{
+    // No group tells a dry run of a new erasure, and none has a fence until the cluster's upgrade is finished.
+    private static readonly TimeSpan MaxAge = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _gate = new();
+    private Task<ErasedKeys>? _reading;
+    private Deadline _until;
+
+    public Task<ErasedKeys> GetAsync(CancellationToken cancellationToken)
+    {
+        lock (_gate)
+        {
+            if (_reading is null or { IsFaulted: true } || _until.HasPassed)
+            {
+                _reading = ErasedKeys.ReadAsync(router, cancellationToken);
+                _until = Deadline.After(MaxAge, time);
+            }
+
+            return _reading;
+        }
+    }
+
+    /// <summary>A group has refused a write that was checked against these keys.</summary>
+    public void OnOutdated(ErasedKeys keys)
+    {
+        lock (_gate)
+        {
+            if (_reading is { IsCompletedSuccessfully: true } && _reading.GetAwaiter().GetResult() == keys)
+            {
+                _reading = null;
+            }
+        }
+    }
+}
