@@ -31,10 +31,20 @@ internal sealed class RaftJournalStorage(
     public JobShards Jobs { get; } = new(services, time);
 
     /// <inheritdoc/>
-    public IJournalStorage CreateStorage(JournalId journalId) =>
-        journalId.IsDefault
-            ? throw new ArgumentException("The journal id must not be the default value.", nameof(journalId))
-            : new RaftJournal(this, journalId.Value);
+    public IJournalStorage CreateStorage(JournalId journalId)
+    {
+        if (journalId.IsDefault)
+        {
+            throw new ArgumentException("The journal id must not be the default value.", nameof(journalId));
+        }
+
+        if (services.GetService<IGrainContextAccessor>()?.GrainContext is { } grain)
+        {
+            services.GetService<IGrainLeases>()?.Cover(grain.GrainId);
+        }
+
+        return new RaftJournal(this, journalId.Value);
+    }
 
     /// <inheritdoc/>
     public async IAsyncEnumerable<JournalCatalogEntry> ListAsync(

@@ -12,7 +12,8 @@ namespace ClusteringSilo;
 
 /// <summary>
 /// A silo that calls grains all the time and notes their calls: <c>activation knownPort voterPort lease notes name
-/// siloPort gatewayPort data name=host:port,…</c>, where a lease of 0 is a silo without single activation. Others
+/// siloPort gatewayPort data name=host:port,…</c>, where a lease of 0 is a silo without <c>UseRaftSingleActivation</c>,
+/// and one below 0 is such a silo that calls grains with a Raft state instead. Others
 /// dial it at the known port, where a cable is that leads to the silo's own; it says its name to each cable that it
 /// dials. Twice a second it prints <c>> called N members N failed N last REASON</c>. Ends with its input.
 /// </summary>
@@ -31,6 +32,7 @@ internal static class ActivationHost
         var lease = double.Parse(arguments[3], CultureInfo.InvariantCulture);
         var silo = SiloArguments.Parse(arguments[5..]);
         using var notes = new CallNotes(arguments[4]);
+        using var tallies = lease < 0 ? new TallyAnswers($"{arguments[4]}.tallies") : null;
         using var host = SiloHost.Build(
             silo,
             static logging =>
@@ -56,9 +58,15 @@ internal static class ActivationHost
                 );
                 orleans.Services.AddSingleton(notes);
                 orleans.AddIncomingGrainCallFilter(NotedGrain.BeginAsync);
-                if (lease > 0)
+                orleans.Services.AddKeyedSingleton<TimeProvider>(typeof(SiloLease), new DriftingClock(silo.Name));
+                if (lease < 0)
                 {
-                    orleans.Services.AddKeyedSingleton<TimeProvider>(typeof(SiloLease), new DriftingClock(silo.Name));
+                    orleans
+                        .AddRaft(raft => raft.DataDirectory = Path.Combine(silo.Data, "raft"))
+                        .AddRaftGrainStorage("raft", static options => options.Groups = 2);
+                }
+                else if (lease > 0)
+                {
                     orleans.UseRaftSingleActivation(options => options.Lease = TimeSpan.FromSeconds(lease));
                 }
             }
@@ -69,7 +77,7 @@ internal static class ActivationHost
         var grains = host.Services.GetRequiredService<IGrainFactory>();
         var calling = Enumerable
             .Range(0, Callers)
-            .Select(caller => Task.Run(() => CallAsync(grains, caller, stop.Token)))
+            .Select(caller => Task.Run(() => CallAsync(grains, tallies, caller, stop.Token)))
             .ToArray();
         var members = host.Services.GetRequiredService<IClusterMembershipService>();
         using var pace = new Timer(
@@ -89,7 +97,12 @@ internal static class ActivationHost
         await host.StopAsync();
     }
 
-    private static async Task CallAsync(IGrainFactory grains, int caller, CancellationToken stopping)
+    private static async Task CallAsync(
+        IGrainFactory grains,
+        TallyAnswers? tallies,
+        int caller,
+        CancellationToken stopping
+    )
     {
         // A call now and then: the silos of a test share few processors, and must have time to notice each other.
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
@@ -99,7 +112,11 @@ internal static class ActivationHost
             await pace.WaitForNextTickAsync(CancellationToken.None);
             try
             {
-                await grains.GetGrain<INotedGrain>(random.Next(Grains)).Call();
+                var grain = random.Next(Grains);
+                await (
+                    tallies?.CallAsync(grains, grain, raises: random.Next(10) == 0)
+                    ?? grains.GetGrain<INotedGrain>(grain).Call()
+                );
                 Interlocked.Increment(ref _called);
             }
             catch (Exception failure)

@@ -131,25 +131,6 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{OnRows} Options States Indexes Unique Outbox Expiry Transactions Migration Releases Erasure"
         ),
         new(
-            "Provider",
-            $"{Storage}/Provider",
-            $"{Storage}.Provider",
-            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Migration Releases Erasure Feed "
-                + "Options Import EventSourcing"
-        ),
-        new(
-            "StreamHosting",
-            $"{Storage}/Features/Streams",
-            $"{Storage}.Streams",
-            $"{OnRows} RowHosting StreamInternals Streams Outbox Options Provider"
-        ),
-        new(
-            "Journaling",
-            "Orleans.Raft.Journaling",
-            "Orleans.Raft.Journaling",
-            $"Abstractions Cluster Hosting.Api Rows RowHosting Google.Protobuf {Hosts}"
-        ),
-        new(
             "ClusteringInternals",
             "Orleans.Raft.Clustering/Internals",
             "Orleans.Raft",
@@ -169,10 +150,35 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"Core Abstractions Replication Hosting Client ClusteringInternals Clustering {Hosts}"
         ),
         new(
+            "ClusteringHosting",
+            "Orleans.Raft.Clustering/Hosting",
+            $"{Storage}.Clustering",
+            $"Abstractions Cluster Hosting.Api Client ClusteringInternals Clustering SingleActivation Engine EngineHosting {Hosts}"
+        ),
+        new(
+            "Provider",
+            $"{Storage}/Provider",
+            $"{Storage}.Provider",
+            $"{OnRows} EngineHosting States Indexes Unique Outbox Expiry Transactions Migration Releases Erasure Feed "
+                + "Options Import SingleActivation EventSourcing"
+        ),
+        new(
+            "StreamHosting",
+            $"{Storage}/Features/Streams",
+            $"{Storage}.Streams",
+            $"{OnRows} RowHosting StreamInternals Streams Outbox Options Provider"
+        ),
+        new(
+            "Journaling",
+            "Orleans.Raft.Journaling",
+            "Orleans.Raft.Journaling",
+            $"Abstractions Cluster Hosting.Api Rows RowHosting Google.Protobuf {Hosts}"
+        ),
+        new(
             "Setup",
             $"{Storage}/Features/Setup",
             $"{Storage}.Setup",
-            $"Abstractions Hosting Client Reminders Options Provider Clustering {Hosts}"
+            $"Abstractions Hosting Client Reminders Options Provider Clustering ClusteringHosting {Hosts}"
         ),
         new(
             "Admin",
@@ -181,7 +187,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders "
                 + "Streams States Indexes Expiry "
                 + $"StreamInternals Migration Options Import Provider Clustering "
-                + $"Engine.Api Erasure.Api Feed.Api SingleActivation.Api {Hosts}"
+                + $"Engine.Api Erasure.Api Feed.Api SingleActivation {Hosts}"
         ),
         new(
             "Testing",
@@ -266,10 +272,8 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
     private string[] MayUseIn(SourceFile file) =>
         IsRegistration(file) ? [.. MayUse, .. All.Single(static layer => layer.Name == "Provider").MayUse] : MayUse;
 
-    // Clustering meets the engine only where its services are registered.
     private bool Permits(string owner, SourceFile file) =>
-        MayUseIn(file).Append(Name).Any(allowed => owner == allowed || owner == $"{allowed}.Api")
-        || ((Name, owner) is ("Clustering", "Engine") && file.Path.EndsWith("Extensions.cs", StringComparison.Ordinal));
+        MayUseIn(file).Append(Name).Any(allowed => owner == allowed || owner == $"{allowed}.Api");
 
     // The engine's own options live in Orleans.Configuration, as all do. That nothing of Orleans itself comes with the
     // name is what Engine.Fence proves.

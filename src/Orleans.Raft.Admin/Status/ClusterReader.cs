@@ -5,6 +5,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Clustering;
+using Orleans.Raft.Storage.SingleActivation;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Admin;
@@ -36,6 +37,7 @@ internal sealed class ClusterReader(AdminSilo silo)
                     ),
                 ],
                 Upgrade = await upgrade,
+                Activations = SingleActivationStatus.FindObstacle(silo.Services),
                 AutopilotPausedUntil = silo.Local.PausedUntil,
             };
         }

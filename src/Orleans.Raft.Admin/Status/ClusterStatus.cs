@@ -69,6 +69,9 @@ internal sealed record ClusterStatus(
     /// <summary>Null unless an upgrade is under way, or held.</summary>
     public UpgradeState? Upgrade { get; init; }
 
+    /// <summary>What keeps a cluster with Raft clustering from having one activation of a grain; null if nothing does.</summary>
+    public string? Activations { get; init; }
+
     /// <summary>Null unless an operator has paused the autopilot.</summary>
     public DateTimeOffset? AutopilotPausedUntil { get; init; }
 

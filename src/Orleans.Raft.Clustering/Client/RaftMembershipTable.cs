@@ -279,6 +279,8 @@ internal sealed partial class RaftMembershipTable(
     // Records the silo's end locally only. To the other silos it will have crashed, which they detect by probing
     // (docs/safety/voters.md#last-silo). Gossip must not spread this change: Orleans assumes that a version means
     // the same rows everywhere, and the real table will use this version for other rows.
+    // The other silos count as leaving too. Otherwise the grain directory would wait to hand its entries to silos that
+    // can't learn of this version.
     private bool AcceptAlone(TableCommand command)
     {
         membership.UseLivenessGossip = false;
@@ -288,7 +290,11 @@ internal sealed partial class RaftMembershipTable(
             {
                 ETag = last.Rows.TryGetValue(command.Row.Silo, out var present) ? present.ETag : 0,
             };
-            _last = last with { Version = command.Version, Rows = last.Rows.SetItem(row.Silo, row) };
+            var leaving =
+                from other in last.Rows.Values
+                where other.Status == (int)SiloStatus.Active
+                select KeyValuePair.Create(other.Silo, other with { Status = (int)SiloStatus.ShuttingDown });
+            _last = last with { Version = command.Version, Rows = last.Rows.SetItems(leaving).SetItem(row.Silo, row) };
         }
 
         return true;

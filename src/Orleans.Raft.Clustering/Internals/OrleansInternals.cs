@@ -10,12 +10,16 @@ namespace Orleans.Raft;
 /// Everything internal to Orleans that single activation relies on. The call filter recognizes calls of the grain
 /// directory and of timers by their names, and reads arguments by their position. If a release of Orleans renamed one,
 /// the call would pass unchecked, and grains could be active twice without any error. So a silo compares these names and
-/// signatures with the Orleans that it runs on, and does not start if they differ (docs/safety/voters.md#orleans-internals).
+/// signatures with the Orleans that it runs on, and warns if they differ. With <see cref="Feature"/> it does not start
+/// (docs/safety/voters.md#orleans-internals).
 /// </summary>
 internal static class OrleansInternals
 {
-    /// <summary>The call that turns the feature on.</summary>
+    /// <summary>The call that extends the feature to all grains.</summary>
     public const string Feature = "UseRaftSingleActivation";
+
+    /// <summary>What a silo without that call loses if <see cref="FindDifferences"/> finds some.</summary>
+    public const string Loss = "A grain may have two activations while silos join or leave.";
 
     /// <summary>Asks a silo for its grains: (version, range, asking silo, its partition, cancellation token).</summary>
     public const string Recovery = "RecoverRegisteredActivations";
@@ -38,6 +42,7 @@ internal static class OrleansInternals
     private const string Activations = LocalActivations.TypeName;
     private const string FindActivation = LocalActivations.MethodName;
     private const string Timer = "Orleans.Runtime.GrainTimer";
+    private const string Range = "Orleans.Runtime.GrainDirectory.RingRange";
 
     // All methods of the directory's two interfaces. An unknown one may be a new way to move entries between silos.
     private static readonly Dictionary<string, string[]> Interfaces = new()
@@ -61,13 +66,9 @@ internal static class OrleansInternals
     public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
         Compare(typeof(Silo).Assembly.GetType);
 
-    /// <summary>
-    /// Finds the activation to which the silo delivers a grain's calls. No public API does. If Orleans differs, the check
-    /// ends the start before the first lookup.
-    /// </summary>
-    public static Func<GrainId, IGrainContext?> ActivationLookup(IServiceProvider services) =>
-        LocalActivations.LookupOf(services)
-        ?? (_ => throw OrleansInternalsCheck.Unsupported((Feature, $"{Activations} lacks {FindActivation}")));
+    /// <summary>The range of a <see cref="Recovery"/>, as a test of a grain's hash; null if Orleans differs.</summary>
+    public static Func<uint, bool>? AsRange(object range) =>
+        ContainsOf(range.GetType())?.CreateDelegate<Func<uint, bool>>(range);
 
     /// <summary>Compares the names and signatures with the types that a function finds by their full names.</summary>
     public static IEnumerable<string> Compare(Func<string, Type?> find)
@@ -91,6 +92,11 @@ internal static class OrleansInternals
             yield return $"{Activations} lacks IGrainContext {FindActivation}(GrainId)";
         }
 
+        if (ContainsOf(find(Range)) is null)
+        {
+            yield return $"{Range} lacks Contains(UInt32)";
+        }
+
         if (find(Timer)?.GetNestedTypes(BindingFlags.Public | BindingFlags.NonPublic).Any(IsTick) is not true)
         {
             yield return $"the ticks of {Timer} are not calls of {TimerTick}";
@@ -101,6 +107,8 @@ internal static class OrleansInternals
             yield return $"there is no {Directory}";
         }
     }
+
+    private static MethodInfo? ContainsOf(Type? range) => range?.GetMethod("Contains", [typeof(uint)]);
 
     // Orleans writes this request class by hand, so the name that filters see need not be that of a type.
     private static bool IsTick(Type type) =>

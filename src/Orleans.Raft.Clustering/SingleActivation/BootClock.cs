@@ -33,7 +33,7 @@ internal sealed partial class BootClock : TimeProvider
             ? (time.Seconds * NanosecondsOfSecond) + time.Nanoseconds
             : throw new PlatformNotSupportedException(
                 $"This system has no clock {Clock} (CLOCK_BOOTTIME), by which a silo's lease ends also while the "
-                    + "machine is suspended. Run the silo without UseRaftSingleActivation, or on Linux, macOS or Windows."
+                    + "machine is suspended. Run the silo on Linux, macOS or Windows."
             );
     }
 

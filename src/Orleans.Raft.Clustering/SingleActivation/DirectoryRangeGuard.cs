@@ -1,3 +1,4 @@
+using Orleans.Concurrency;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.SingleActivation;
@@ -12,7 +13,7 @@ namespace Orleans.Raft.Storage.SingleActivation;
 internal sealed class DirectoryRangeGuard(
     IClusterMembershipService membership,
     SiloAddress self,
-    Deactivations deactivations
+    RunningActivations activations
 )
 {
     private readonly HashSet<(SiloAddress Silo, int Partition, MembershipVersion Version)> _refused = [];
@@ -85,7 +86,15 @@ internal sealed class DirectoryRangeGuard(
                 request.GetCancellationToken()
             )
             .ConfigureAwait(true);
-        await deactivations.AnswerRecoveryAsync(context).ConfigureAwait(true);
+        await context.Invoke().ConfigureAwait(true);
+        if (
+            context.Result is Immutable<List<GrainAddress>> found
+            && OrleansInternals.AsRange(request.GetArgument(1)!) is { } range
+        )
+        {
+            var named = found.Value.Select(static address => address.GrainId).ToHashSet();
+            found.Value.AddRange(activations.In(range).Where(address => !named.Contains(address.GrainId)));
+        }
     }
 
     private async Task HandOverAsync(IIncomingGrainCallContext context)

@@ -6,15 +6,18 @@ using Orleans.Serialization.Invocation;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Lets a grain call begin only while the silo has a lease. The filter checks the clock when the call's turn starts, so
-/// it also refuses a call that was queued while the silo was frozen. System targets, grain services, observers and this
-/// library's own grains are always served: replicas and voters do not depend on the lease.
+/// Holds a grain call until the silo has a lease, if the grain needs one. The filter checks the clock when the call's turn
+/// starts, so it also holds a call that was queued while the silo was frozen. It is the first filter. A lease at any
+/// moment after a call has arrived shows that no other activation had written before that call began, so the filters
+/// behind it may take any time.
 /// </summary>
 internal sealed class LeaseFilter : IIncomingGrainCallFilter
 {
     private readonly SiloLease _lease;
-    private readonly DirectoryRangeGuard _recoveries;
-    private readonly Deactivations _deactivations;
+    private readonly LeasedGrains _grains;
+    private readonly EvictedSenders _evicted;
+    private readonly DirectoryRangeGuard? _recoveries;
+    private readonly IIncomingGrainCallFilter? _next;
     private readonly DeepCopier<Response> _copier;
     private readonly Action<Task<Response>, object?> _respond;
 
@@ -23,56 +26,62 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
 
     public LeaseFilter(
         SiloLease lease,
-        DirectoryRangeGuard recoveries,
-        Deactivations deactivations,
+        LeasedGrains grains,
+        EvictedSenders evicted,
         DeepCopier copier,
         IServiceProvider services
     )
     {
         _lease = lease;
-        _recoveries = recoveries;
-        _deactivations = deactivations;
+        _grains = grains;
+        _evicted = evicted;
+        _recoveries = services.GetService<DirectoryRangeGuard>();
+        _next = services.GetService<Next>()?.Filter;
         _copier = copier.GetCopier<Response>();
         _respond = (call, context) =>
             ((IIncomingGrainCallContext)context!).Response = CopyIfMutable(call.GetAwaiter().GetResult());
         _isOnlyFilter = new Lazy<bool>(() => services.GetServices<IIncomingGrainCallFilter>().Count() == 1);
     }
 
-    /// <summary>Whether the target of a call is served without a lease.</summary>
-    public static bool IsExempt(object? grain) =>
-        grain is SystemTarget || grain?.GetType().Assembly == typeof(Configuration.RaftOptions).Assembly;
+    /// <summary>Whether a call is a timer's tick. A refusal would stop its timer for good.</summary>
+    public static bool IsTick(IIncomingGrainCallContext context) => context.InterfaceName == OrleansInternals.TimerTick;
 
     /// <inheritdoc/>
     public Task Invoke(IIncomingGrainCallContext context)
     {
-        if (context.TargetContext is SystemTarget)
+        if (context.TargetContext is not SystemTarget)
         {
-            return _recoveries.AnswerAsync(context);
+            return _grains.MayRun(context.TargetContext) ? ContinueAsync(context) : HoldAsync(context);
         }
 
-        var hasOtherFilters = !_isOnlyFilter.Value || context.Grain is IIncomingGrainCallFilter;
-
-        // Orleans begins no call on a grain that is being deactivated, but an earlier filter may have held this one.
-        var isReplaced = hasOtherFilters && _deactivations.MayBeReplaced(context.TargetContext);
-        if (
-            (_lease.IsValid && !isReplaced)
-            || IsExempt(context.Grain)
-            || context.TargetId.IsClient()
-            // A refused tick would stop its timer for good, so LeasedTimerRegistry checks the lease instead.
-            || context.InterfaceName == OrleansInternals.TimerTick
-        )
+        if (_evicted.HaveSent(context))
         {
-            return hasOtherFilters ? context.Invoke() : InvokeMethodAsync(context);
+            // A batch has no caller, and Orleans would log an exception for each.
+            context.Response = Response.Completed;
+            return Task.CompletedTask;
         }
 
-        return Task.FromException(isReplaced ? RefuseReplaced(context.TargetId) : _lease.Refuse());
+        return _recoveries?.AnswerAsync(context) ?? context.Invoke();
     }
 
-    private static SiloUnavailableException RefuseReplaced(GrainId grain) =>
-        new(
-            $"The call was refused before it began. While it waited in a call filter, {grain} began to deactivate; "
-                + "it may be active on another silo by now. Repeat the call."
-        );
+    // ConfigureAwait(true): the call must continue on the grain's scheduler.
+    private async Task HoldAsync(IIncomingGrainCallContext context)
+    {
+        // LeasedTimerRegistry postpones a tick that has waited in vain.
+        await (IsTick(context) ? _lease.TryHoldAsync() : _lease.HoldAsync()).ConfigureAwait(true);
+        await ContinueAsync(context).ConfigureAwait(true);
+    }
+
+    private Task ContinueAsync(IIncomingGrainCallContext context)
+    {
+        if (_next is not null)
+        {
+            return _next.Invoke(context);
+        }
+
+        var isLast = _isOnlyFilter.Value && context.Grain is not IIncomingGrainCallFilter;
+        return isLast ? InvokeMethodAsync(context) : context.Invoke();
+    }
 
     // Invokes the method directly, as Orleans does in a silo without filters. context.Invoke() would add an async
     // method and copy every response, which together cost 3 % of an empty call within a silo.
@@ -102,4 +111,10 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
         || (response.GetSimpleResultType() is { } type && (type.IsPrimitive || type == typeof(string)))
             ? response
             : _copier.Copy(response)!;
+
+    /// <summary>
+    /// The storage's filter for calls of grains. This filter calls it directly, because each registered filter adds an
+    /// async method to every call of the silo.
+    /// </summary>
+    internal sealed record Next(IIncomingGrainCallFilter Filter);
 }

@@ -11,13 +11,14 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// </summary>
 internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
-    private const int QuestionsInLease = 10;
+    private const int QuestionsInLease = 4;
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(10);
 
     private readonly IMembershipReads _reads;
     private readonly SiloLease _lease;
     private readonly DeathDeclarations _declarations;
+    private readonly EvictedSenders _evicted;
     private readonly IClusterMembershipService _membership;
     private readonly SiloAddress _self;
     private readonly string _silo;
@@ -32,6 +33,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     /// <param name="reads">Asks the voters.</param>
     /// <param name="lease">This silo's lease.</param>
     /// <param name="declarations">Silos that were declared dead.</param>
+    /// <param name="evicted">Learns of those silos.</param>
     /// <param name="membership">Orleans' own view.</param>
     /// <param name="self">This silo.</param>
     /// <param name="time">For waits.</param>
@@ -40,6 +42,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         IMembershipReads reads,
         SiloLease lease,
         DeathDeclarations declarations,
+        EvictedSenders evicted,
         IClusterMembershipService membership,
         SiloAddress self,
         TimeProvider time,
@@ -49,6 +52,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         _reads = reads;
         _lease = lease;
         _declarations = declarations;
+        _evicted = evicted;
         _membership = membership;
         _self = self;
         _silo = self.ToParsableString();
@@ -75,8 +79,25 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         );
     }
 
-    /// <inheritdoc/>
-    public void Dispose() => _stopping.Dispose();
+    /// <summary>Orleans does not stop a silo whose start has failed.</summary>
+    public void Dispose() => _stopping.Cancel();
+
+    /// <summary>Asks once; returns when to ask next.</summary>
+    public async Task<TimeSpan> RenewAsync()
+    {
+        var pause = Pause(_lease.Length);
+        var asked = _lease.Now();
+        try
+        {
+            return await AskAsync(asked, pause).ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            _lease.RecordFailure(asked, failure.Message);
+            LogTrouble(failure);
+            return failure is TimeoutException ? pause / QuestionsInLease : pause;
+        }
+    }
 
     private Task Start(CancellationToken cancellationToken)
     {
@@ -88,6 +109,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
 
     private async Task StopAsync(CancellationToken cancellationToken)
     {
+        _lease.End("This silo has stopped.");
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _keeping.ConfigureAwait(false);
     }
@@ -96,35 +118,20 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     {
         while (!_stopping.IsCancellationRequested)
         {
-            var pause = Pause(_lease.Length);
-            try
-            {
-                pause = await AskAsync(pause).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-            {
-                return;
-            }
-            catch (Exception failure)
-            {
-                _lease.RecordFailure(failure.Message);
-                LogTrouble(failure);
-                pause = failure is TimeoutException ? pause / QuestionsInLease : pause;
-            }
-
+            var pause = await RenewAsync().ConfigureAwait(false);
             await _declarations.Changed.CompletesWithinAsync(pause, _time, _stopping.Token).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Asks once; returns when to ask next.</summary>
-    private async Task<TimeSpan> AskAsync(TimeSpan pause)
+    private async Task<TimeSpan> AskAsync(long asked, TimeSpan pause)
     {
-        // Waits half a lease at most, which leaves the other half for the next voter if this voter is frozen. Slower
-        // answers would leave gaps between leases anyway.
-        using var limit = new CancellationTokenSource(_lease.Length / 2, _time);
+        // A later answer would confirm nothing. The next question goes to another voter.
+        using var limit = new CancellationTokenSource(_lease.Length, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stopping.Token);
-        var asked = _lease.Now();
         var silos = await _reads.ReadAsync(either.Token).ConfigureAwait(false);
+
+        // Before the lease is extended: a silo with a lease refuses the silos that were evicted before it began.
+        _evicted.Set(from silo in silos where silo.LeaseRecord.IsDeclaredDead select silo.Silo);
         var own = silos.FirstOrDefault(silo => silo.Silo == _silo);
         _isMember |= own is not null;
         if (own is null && _isMember)
@@ -154,7 +161,9 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
             await EndAsync(own).ConfigureAwait(false);
         }
 
-        return await FollowAsync(silos, pause).ConfigureAwait(false);
+        // A slow answer has used up a part of the lease.
+        var left = pause - _lease.Since(asked);
+        return await FollowAsync(silos, left > MinPause ? left : MinPause).ConfigureAwait(false);
     }
 
     /// <summary>

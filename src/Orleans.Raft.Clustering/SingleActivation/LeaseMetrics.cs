@@ -25,7 +25,7 @@ internal sealed class LeaseMetrics
             "orleans-raft-lease-left",
             left,
             "s",
-            "How long the silo serves grain calls without a further confirmation; 0 when it rejects them."
+            "How long the silo serves grain calls without a further confirmation; 0 when it holds or rejects them."
         );
 
     /// <summary>A call was refused.</summary>

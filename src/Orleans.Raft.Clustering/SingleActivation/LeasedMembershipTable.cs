@@ -89,7 +89,9 @@ internal sealed partial class LeasedMembershipTable : ICancellableMembershipTabl
         }
         else if (_hasJoined && !leaseRecord.IsDeclaredDead && !_lease.MaySuspect)
         {
-            // Drops the vote. Orleans votes again after each further failed probe.
+            // Drops the vote. Orleans votes again after each further failed probe. The gate still sees it, to count
+            // how long the silo has been suspected, and to log what else its eviction waits for.
+            _ = Admits(entry, tableVersion);
             return Task.FromResult(false);
         }
         else if (leaseRecord.HasLease && entry.Status is SiloStatus.Dead)

@@ -4,12 +4,16 @@ using Orleans.Timers;
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>
-/// Grain timers that tick only while the silo has a lease. A tick without a lease is skipped and retried a second
-/// later, so the timer resumes when the silo serves again. A grain's timers stop ticking once its deactivation has
-/// begun.
+/// Postpones the ticks of a grain that may not run. <see cref="LeaseFilter"/> holds a tick like any call, but can't refuse
+/// it. A tick that has waited in vain is skipped here and retried a second later, so the timer resumes when the silo
+/// serves again. An activation that Orleans has given up as stuck gets no more ticks.
 /// </summary>
-internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease, Deactivations deactivations)
-    : ITimerRegistry
+internal sealed class LeasedTimerRegistry(
+    ITimerRegistry timers,
+    SiloLease lease,
+    LeasedGrains grains,
+    RunningActivations activations
+) : ITimerRegistry
 {
     private static readonly TimeSpan Again = TimeSpan.FromSeconds(1);
 
@@ -36,19 +40,21 @@ internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease
         GrainTimerCreationOptions options
     )
     {
-        if (LeaseFilter.IsExempt(grainContext) || LeaseFilter.IsExempt(grainContext.GrainInstance))
+        if (grainContext is SystemTarget)
         {
             return timers.RegisterGrainTimer(grainContext, callback, state, options);
         }
 
-        var timer = new LeasedTimer<TState>(lease, deactivations, grainContext, callback, options.Period);
+        var timer = new LeasedTimer<TState>(lease, this, grainContext, callback, options.Period);
         timer.Inner = timers.RegisterGrainTimer(grainContext, timer.TickAsync, state, options);
         return timer;
     }
 
+    private bool MayTick(IGrainContext grain) => grains.MayRun(grain) && !activations.IsAbandoned(grain);
+
     private sealed class LeasedTimer<TState>(
         SiloLease lease,
-        Deactivations deactivations,
+        LeasedTimerRegistry registry,
         IGrainContext grain,
         Func<TState, CancellationToken, Task> callback,
         TimeSpan period
@@ -76,7 +82,7 @@ internal sealed class LeasedTimerRegistry(ITimerRegistry timers, SiloLease lease
 
         public Task TickAsync(TState state, CancellationToken cancellationToken)
         {
-            if (lease.IsValid && !deactivations.HasBegun(grain))
+            if (registry.MayTick(grain))
             {
                 return callback(state, cancellationToken);
             }

@@ -4,15 +4,15 @@ using Orleans.Raft.Storage.SingleActivation;
 
 namespace Orleans.Hosting;
 
-/// <summary>Registers the health check of <c>UseRaftSingleActivation</c>.</summary>
+/// <summary>Registers the health check of the silo's lease.</summary>
 public static class RaftSingleActivationHealthChecksBuilderExtensions
 {
     /// <summary>
     /// Adds the check <c>raft-single-activation</c>, tagged <c>ready</c> and <c>traffic</c>. It is unhealthy while the
-    /// silo refuses grain calls, and says why; otherwise it says how long the silo serves without a further
+    /// silo has no lease, and says why; otherwise it says how long the silo serves without a further
     /// confirmation.
     /// </summary>
-    /// <param name="builder">The health checks of a host whose silo has <c>UseRaftSingleActivation</c>.</param>
+    /// <param name="builder">The health checks of a host whose silo has Raft clustering or a Raft grain storage.</param>
     public static IHealthChecksBuilder AddRaftSingleActivation(this IHealthChecksBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -22,7 +22,7 @@ public static class RaftSingleActivationHealthChecksBuilderExtensions
                 static services => new SingleActivationHealthCheck(
                     services.GetService<SiloLease>()
                         ?? throw new OrleansConfigurationException(
-                            "The health check raft-single-activation needs UseRaftSingleActivation() on the silo. "
+                            "The health check raft-single-activation needs UseRaft() on the silo. "
                                 + "Add that call, or remove AddRaftSingleActivation()."
                         )
                 ),

@@ -1,15 +1,10 @@
-using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.SingleActivation;
-using Orleans.Runtime;
 using Orleans.Runtime.GrainDirectory;
-using Orleans.Timers;
 
 namespace Orleans.Hosting;
 
@@ -17,11 +12,10 @@ namespace Orleans.Hosting;
 public static class RaftSingleActivationHostingExtensions
 {
     /// <summary>
-    /// Makes sure that no call of a grain begins on one silo after the grain may have been activated on another, even
-    /// while silos are cut off or frozen. This costs availability: without a majority of the clustering voters no silo
-    /// serves grain calls longer than <see cref="RaftSingleActivationOptions.Lease"/>, and the grains of a killed silo
-    /// come back about one lease later. Stateless workers still have several activations. Call it on all silos, after
-    /// <c>UseRaftClustering</c> and after adding call filters; the guarantee holds once every silo runs with it.
+    /// Gives every grain one activation. With Raft clustering, grains that have a Raft state have that without this call.
+    /// It costs availability: without a majority of the clustering voters, the silos serve no grain calls at all.
+    /// Stateless workers still have several activations. Call it on all silos, after <c>UseRaftClustering</c>; the
+    /// guarantee holds once every silo runs with it.
     /// </summary>
     /// <example>
     /// <code>
@@ -45,101 +39,30 @@ public static class RaftSingleActivationHostingExtensions
             services.Configure(configure);
         }
 
-        if (services.Any(static service => service.ServiceType == typeof(SharedGrainDirectory)))
+        if (services.Has<SharedGrainDirectory>())
         {
             return builder;
         }
 
-        if (services.Any(static service => service.ServiceType == typeof(SiloLease)))
-        {
-            // Already registered, as by configuration, which runs before all code. Moves the lease filter behind the
-            // filters that were added since.
-            services.Remove(services.Single(static service => service.ImplementationType == typeof(LeaseFilter)));
-            return builder.AddIncomingGrainCallFilter<LeaseFilter>();
-        }
-
-        if (services.All(static service => service.ServiceType != typeof(ClusteringNode)))
+        if (!services.Has<ClusteringNode>())
         {
             throw new InvalidOperationException(
                 "UseRaftSingleActivation needs the voters of UseRaftClustering. Call UseRaftClustering before it."
             );
         }
 
-        services.AddOptions<RaftSingleActivationOptions>();
-        services.ConfigureFormatter<RaftSingleActivationOptions>();
-        services.RelyOnOrleans(OrleansInternals.Feature, OrleansInternals.FindDifferences);
-        services.AddTransient<IConfigurationValidator, RaftSingleActivationOptionsValidator>();
+        // Configuration and code may both have asked for it.
+        if (!services.Has<LeaseRegistration.AllGrains>())
+        {
+            services.AddLeaseOfVoters();
+            services.AddSingleton<LeaseRegistration.AllGrains>();
+            services.RelyOnOrleans(OrleansInternals.Feature, OrleansInternals.FindDifferences);
+            services.TryAddSingleton<IGrainDirectoryCache>(DirectMappedCache.Create);
+        }
 
-        // A silo's status becomes Dead only after its lease is over, so the directory need not wait any longer.
-        services.Configure<GrainDirectoryOptions>(static directory => directory.RangeLeaseDuration = TimeSpan.Zero);
-#pragma warning disable ORLEANSEXP003 // The only directory of Orleans that keeps a grain's entry through changes of silos.
-        builder.AddDistributedGrainDirectory();
-#pragma warning restore ORLEANSEXP003
-        services.TryAddSingleton<IGrainDirectoryCache>(DirectMappedCache.Create);
-        return builder.AddLease();
-    }
-
-    private static ISiloBuilder AddLease(this ISiloBuilder builder)
-    {
-        var services = builder.Services;
-        services.AddSingleton(static services => new LeaseMetrics(services.GetService<IMeterFactory>()));
-        services.TryAddKeyedSingleton<TimeProvider>(typeof(SiloLease), BootClock.Instance);
-        services.AddSingleton(static services => new SiloLease(
-            services.GetRequiredService<IOptions<RaftSingleActivationOptions>>().Value.Lease,
-            services.GetRequiredKeyedService<TimeProvider>(typeof(SiloLease)),
-            services.GetRequiredService<LeaseMetrics>(),
-            services.GetRequiredService<ILogger<SiloLease>>()
-        ));
-        services.AddSingleton(static services => new DeathDeclarations(
-            services.GetRequiredKeyedService<TimeProvider>(typeof(SiloLease))
-        ));
-        services.AddSingleton<IMembershipReads>(static services => new MembershipQuorumReads(
-            services.GetRequiredService<ClusteringNode>()
-        ));
-        services.AddSingleton(static services => new LeaseKeeper(
-            services.GetRequiredService<IMembershipReads>(),
-            services.GetRequiredService<SiloLease>(),
-            services.GetRequiredService<DeathDeclarations>(),
-            services.GetRequiredService<IClusterMembershipService>(),
-            services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
-            SiloTime.Of(services),
-            services.GetRequiredService<ILogger<LeaseKeeper>>()
-        ));
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static services =>
-            services.GetRequiredService<LeaseKeeper>()
-        );
-        services.AddSingleton(static services => new DirectoryRangeGuard(
-            services.GetRequiredService<IClusterMembershipService>(),
-            services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
-            services.GetRequiredService<Deactivations>()
-        ));
-        services.AddSingleton<IConfigureGrainContextProvider, LeasedActivations>();
-        services.Decorate<IMembershipTable>(
-            static (services, table) =>
-                new LeasedMembershipTable(
-                    table,
-                    services.GetRequiredService<SiloLease>(),
-                    services.GetRequiredService<DeathDeclarations>(),
-                    services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
-                    SiloTime.Of(services),
-                    services.GetRequiredService<ILogger<LeasedMembershipTable>>()
-                )
-                {
-                    Admits = services.GetRequiredService<EvictionGate>().Admits,
-                }
-        );
-        services.AddSingleton(static services => new Deactivations(OrleansInternals.ActivationLookup(services)));
-        services.AddSingleton<IActivationWorkingSetObserver>(static services =>
-            services.GetRequiredService<Deactivations>()
-        );
-        services.Decorate<ITimerRegistry>(
-            static (services, timers) =>
-                new LeasedTimerRegistry(
-                    timers,
-                    services.GetRequiredService<SiloLease>(),
-                    services.GetRequiredService<Deactivations>()
-                )
-        );
-        return builder.AddIncomingGrainCallFilter<LeaseFilter>();
+        var last = services.Last(static service => service.ServiceType == typeof(IIncomingGrainCallFilter));
+        var isChecked =
+            last.ImplementationType == typeof(LeaseFilter) || last.ImplementationType == typeof(LateLeaseFilter);
+        return isChecked ? builder : builder.AddIncomingGrainCallFilter<LateLeaseFilter>();
     }
 }

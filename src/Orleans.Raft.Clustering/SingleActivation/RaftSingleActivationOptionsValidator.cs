@@ -1,38 +1,31 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using Orleans.GrainDirectory;
 using Orleans.Runtime;
 
 namespace Orleans.Raft.Storage.SingleActivation;
 
 /// <summary>Refuses, before the silo starts, settings under which the lease would guarantee nothing.</summary>
-internal sealed class RaftSingleActivationOptionsValidator(
-    IOptions<RaftSingleActivationOptions> options,
-    IOptions<RaftClusteringOptions> clustering,
-    IServiceProvider services
-) : IConfigurationValidator
+/// <param name="services">The silo's services.</param>
+/// <param name="coversAll">Whether the application has called <c>UseRaftSingleActivation</c>.</param>
+internal sealed class RaftSingleActivationOptionsValidator(IServiceProvider services, bool coversAll)
+    : IConfigurationValidator
 {
-    private const string DirectoryKey = "default";
-    private static readonly TimeSpan AfterElection = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan MinLease = TimeSpan.FromSeconds(0.5);
     private static readonly TimeSpan MaxLease = TimeSpan.FromMinutes(1);
 
     /// <inheritdoc/>
     public void ValidateConfiguration()
     {
-        var lease = options.Value.Lease;
-        var election = clustering.Value.ElectionTimeout;
-        var least = (2 * election) + AfterElection;
-        if (lease < least || lease > MaxLease)
+        var lease = services.GetRequiredService<IOptions<RaftSingleActivationOptions>>().Value.Lease;
+        if (lease < MinLease || lease > MaxLease)
         {
             throw new OrleansConfigurationException(
-                $"RaftSingleActivationOptions.Lease: found {lease}; expected {least} to {MaxLease}. An election of "
-                    + $"the clustering voters may take 2 × ElectionTimeout ({election}) + {AfterElection} = "
-                    + $"{least}, and all silos would reject grain calls during it."
+                $"RaftSingleActivationOptions.Lease: found {lease}; expected {MinLease} to {MaxLease}."
             );
         }
 
-        if (services.GetRequiredService<IMembershipTable>() is not LeasedMembershipTable)
+        if (coversAll && !LeaseRegistration.UsesLeasedTable(services))
         {
             throw new OrleansConfigurationException(
                 "UseRaftSingleActivation: another membership table was registered after it. Call UseRaftClustering "
@@ -40,13 +33,12 @@ internal sealed class RaftSingleActivationOptionsValidator(
             );
         }
 
-        var directory = services.GetRequiredKeyedService<IGrainDirectory>(DirectoryKey).GetType();
-        if (directory.Name != OrleansInternals.Directory)
+        if (coversAll && !DefaultDirectory.IsDistributed(services))
         {
             throw new OrleansConfigurationException(
-                $"UseRaftSingleActivation: the default grain directory is {directory.Name}; expected the distributed one, "
-                    + "which UseRaftSingleActivation registers. Remove the other, or give it a name and use it for "
-                    + "single grain classes with [GrainDirectory]."
+                "UseRaftSingleActivation: the application has a default grain directory of its own; expected Orleans' "
+                    + "distributed one. Remove the other, or give it a name and use it for single grain classes with "
+                    + "[GrainDirectory]."
             );
         }
     }

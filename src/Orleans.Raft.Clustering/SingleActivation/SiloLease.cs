@@ -8,15 +8,24 @@ namespace Orleans.Raft.Storage.SingleActivation;
 /// The time during which this silo may begin grain calls. Each read that shows that the silo was not declared dead
 /// extends the lease, counted from before the read began. So if the silo is declared dead later, other silos see it as
 /// <c>Dead</c> only after the lease is over.
+/// <para>
+/// A lease that has lapsed says nothing about the silo: an election or a pause is enough. So callers are held until the
+/// next answer. They fail only when a read fails that began <c>maxHold</c> after the first of them had arrived. The reads
+/// measure that time, and no timer, so that a pause of the process during a hold fails no call.
+/// </para>
 /// </summary>
 internal sealed partial class SiloLease
 {
+    /// <summary>The most callers that are held at once.</summary>
+    public const int MaxHeld = 100_000;
+
     // Longer than an election with the default timeout.
     private static readonly TimeSpan LongSilence = TimeSpan.FromSeconds(3);
 
     // Orleans queues a suspicion for each failed probe, 100 at most, and processes each with a read of the table.
     private static readonly TimeSpan MaxBacklog = TimeSpan.FromSeconds(10);
 
+    private readonly TimeSpan _maxHold;
     private readonly TimeProvider _clock;
     private readonly LeaseMetrics _metrics;
     private readonly ILogger _logger;
@@ -29,14 +38,27 @@ internal sealed partial class SiloLease
     private string _failure = "";
     private long _refused;
 
+    // From the first held caller until the lease is valid again. Its result is false once the callers have waited in vain.
+    private TaskCompletionSource<bool>? _hold;
+    private long _heldSince;
+    private int _held;
+
     /// <summary>Creates a lease that has not begun.</summary>
     /// <param name="length">Its length.</param>
+    /// <param name="maxHold">How long callers wait for a renewal.</param>
     /// <param name="clock">Runs on while the machine is suspended.</param>
     /// <param name="metrics">Count refused calls.</param>
     /// <param name="logger">For the reason why calls are refused.</param>
-    public SiloLease(TimeSpan length, TimeProvider clock, LeaseMetrics metrics, ILogger<SiloLease> logger)
+    public SiloLease(
+        TimeSpan length,
+        TimeSpan maxHold,
+        TimeProvider clock,
+        LeaseMetrics metrics,
+        ILogger<SiloLease> logger
+    )
     {
         Length = length;
+        _maxHold = maxHold;
         _clock = clock;
         _metrics = metrics;
         _logger = logger;
@@ -71,7 +93,7 @@ internal sealed partial class SiloLease
         }
     }
 
-    /// <summary>Time left; 0 when calls are refused.</summary>
+    /// <summary>Time left; 0 when calls are held or refused.</summary>
     public TimeSpan Left
     {
         get
@@ -90,11 +112,10 @@ internal sealed partial class SiloLease
             lock (_lock)
             {
                 return _over.Length > 0 ? $"{_over} It serves no grain calls any more, and ends."
-                    : _asked == long.MinValue
-                        ? "No majority of the clustering voters has confirmed yet that this silo is a member."
+                    : _asked == long.MinValue ? "The membership table has not confirmed yet that this silo is a member."
                     : string.Create(
                         CultureInfo.InvariantCulture,
-                        $"No majority of the clustering voters has confirmed for {_clock.GetElapsedTime(_asked).TotalSeconds:0.0} s that this silo was not declared dead; its lease is {Length.TotalSeconds:0.###} s. It serves again when one does. Last answer: {(_failure.Length > 0 ? _failure : "none since")}"
+                        $"The membership table has not confirmed for {_clock.GetElapsedTime(_asked).TotalSeconds:0.0} s that this silo was not declared dead; its lease is {Length.TotalSeconds:0.###} s. It serves again when the table answers, for which Raft clustering needs a majority of the voters. Last answer: {(_failure.Length > 0 ? _failure : "none since")}"
                     );
             }
         }
@@ -130,7 +151,15 @@ internal sealed partial class SiloLease
             _answered = now;
             _failure = "";
             Volatile.Write(ref _end, asked + ToTimestamps(Length));
-            refused = IsValid ? Interlocked.Exchange(ref _refused, 0) : 0;
+            if (!IsValid)
+            {
+                EndLongHold_Locked(asked);
+                return;
+            }
+
+            _hold?.TrySetResult(true);
+            _hold = null;
+            refused = Interlocked.Exchange(ref _refused, 0);
         }
 
         if (refused > 0)
@@ -139,12 +168,13 @@ internal sealed partial class SiloLease
         }
     }
 
-    /// <summary>Records why there was no confirmation.</summary>
-    public void RecordFailure(string failure)
+    /// <summary>Records why a read that began at <paramref name="asked"/> has brought no confirmation.</summary>
+    public void RecordFailure(long asked, string failure)
     {
         lock (_lock)
         {
             _failure = failure;
+            EndLongHold_Locked(asked);
         }
     }
 
@@ -157,12 +187,60 @@ internal sealed partial class SiloLease
             {
                 Volatile.Write(ref _end, long.MinValue);
                 Volatile.Write(ref _over, reason);
+                _hold?.TrySetResult(false);
             }
         }
     }
 
-    /// <summary>Creates the exception for a refused call. Logs the first refusal since the silo last served.</summary>
-    public SiloUnavailableException Refuse()
+    /// <summary>
+    /// Waits until the lease is valid. False if it has ended, if it was not renewed in time, or if too many callers wait.
+    /// </summary>
+    public Task<bool> TryHoldAsync()
+    {
+        lock (_lock)
+        {
+            if (IsValid || IsOver)
+            {
+                return Task.FromResult(!IsOver);
+            }
+
+            if (_hold is null)
+            {
+                _hold = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                _heldSince = Now();
+                _held = 0;
+            }
+
+            if (_held == MaxHeld)
+            {
+                return Task.FromResult(false);
+            }
+
+            _held++;
+            return _hold.Task;
+        }
+    }
+
+    /// <summary>Waits until the lease is valid.</summary>
+    /// <exception cref="RaftUnavailableException"><see cref="TryHoldAsync"/> has failed.</exception>
+    public async Task HoldAsync()
+    {
+        if (!await TryHoldAsync().ConfigureAwait(false))
+        {
+            throw Refuse();
+        }
+    }
+
+    private void EndLongHold_Locked(long asked)
+    {
+        if (_hold is not null && _clock.GetElapsedTime(_heldSince, asked) >= _maxHold)
+        {
+            _hold.TrySetResult(false);
+        }
+    }
+
+    // Logs the first refusal since the silo last served.
+    private RaftUnavailableException Refuse()
     {
         var reason = Reason;
         _metrics.Refused();
@@ -171,7 +249,7 @@ internal sealed partial class SiloLease
             LogRefuses(reason);
         }
 
-        return new SiloUnavailableException($"The call was refused before it began. {reason}");
+        return new RaftUnavailableException($"The call was refused before it began. {reason}");
     }
 
     private long ToTimestamps(TimeSpan time) => (long)(time.TotalSeconds * _clock.TimestampFrequency);

@@ -22,7 +22,10 @@ internal sealed class SingleActivationHealthCheck(SiloLease lease) : IHealthChec
                         $"Grain calls are served for {left.TotalSeconds:0.0} s without a further confirmation."
                     )
                 )
-                : new HealthCheckResult(context.Registration.FailureStatus, $"Grain calls are refused. {lease.Reason}")
+                : new HealthCheckResult(
+                    context.Registration.FailureStatus,
+                    $"Grain calls are held or refused. {lease.Reason}"
+                )
         );
     }
 }

@@ -117,6 +117,7 @@ internal sealed partial class CommandProposer(
                     cancellationToken
                 ) ?? RaftGroup.ProposeAsync(location.Group, encoded, call.HeldBytes, cancellationToken)
             );
+            await (seams.Leases?.ConfirmWriteAsync(id.GrainId) ?? Task.CompletedTask);
             isAnswered = true;
             answer = GrainAnswer.Decode(location.Group.Id, bytes);
         }

@@ -109,6 +109,7 @@ internal sealed class RaftGrainStorage(
         CancellationToken cancellationToken
     )
     {
+        seams.Leases?.Cover(id.GrainId);
         var location = await LocateAsync(id, cancellationToken);
         var expectation = WritePrecondition.Parse(state.ETag);
         var found = await router.ReadAsync(location, options.ReadMode, cancellationToken);

@@ -153,6 +153,11 @@ internal sealed class StatusCommand : IRemoteCommand
             );
         }
 
+        if (status["activations"] is not null)
+        {
+            session.Line($"Grains   {status.Text("activations")}");
+        }
+
         if (status["upgrade"] is { } upgrade)
         {
             session.Line($"Upgrade  {upgrade.Text("message")}");

@@ -58,6 +58,9 @@ internal sealed class ActivationScene : IAsyncDisposable
     /// <summary>What the silos have noted until now.</summary>
     public ActivationHistory History => new(All.Select(Notes).Select(CallNotes.Read));
 
+    /// <summary>What grains with a state have answered until now, if the lease is below 0.</summary>
+    public List<TallyAnswer> Tallies => [.. All.SelectMany(silo => TallyAnswers.Read($"{Notes(silo)}.tallies"))];
+
     /// <summary>What the silos have printed since they were last started, without their counts.</summary>
     public string Output =>
         string.Join(

@@ -8,7 +8,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.GrainDirectory;
 using Orleans.Hosting;
-using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.SingleActivation;
 using Orleans.Runtime;
 using Orleans.Runtime.GrainDirectory;
@@ -37,15 +36,15 @@ public sealed class LeaseSceneTests : IDisposable
         var ticking = grains.GetGrain<ITickingGrain>("once and again");
         await ticking.Start();
         Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync()).Status);
-        Assert.Equal(5, SecondsLeft(host));
+        Assert.Equal(1, SecondsLeft(host));
 
         gate.EndLease();
-        var refused = (await Assert.ThrowsAsync<SiloUnavailableException>(ticking.Ticks)).Message;
+        var refused = (await Assert.ThrowsAsync<RaftUnavailableException>(ticking.Ticks)).Message;
         Assert.Equal(0, SecondsLeft(host));
-        Assert.Contains("The call was refused before it began. No majority of the clustering voters", refused);
-        Assert.Contains("its lease is 5 s", refused);
+        Assert.Contains("The call was refused before it began. The membership table has not confirmed", refused);
+        Assert.Contains("its lease is 1 s", refused);
         Assert.Contains(
-            "Grain calls are refused",
+            "Grain calls are held or refused",
             (await health.CheckHealthAsync()).Entries["raft-single-activation"].Description
         );
         Assert.Equal(TickingGrain.Counted, await AfterTicksWereDueAsync());
@@ -74,7 +73,7 @@ public sealed class LeaseSceneTests : IDisposable
         await running;
         foreach (var call in waiting.Append(Call("new")))
         {
-            await Assert.ThrowsAsync<SiloUnavailableException>(() => call);
+            await Assert.ThrowsAsync<RaftUnavailableException>(() => call);
         }
 
         Assert.Equal(["busy"], hold.Activated);
@@ -84,7 +83,7 @@ public sealed class LeaseSceneTests : IDisposable
     }
 
     [Fact]
-    public async Task A_grain_that_is_being_deactivated_gets_no_ticks()
+    public async Task A_grain_gets_ticks_until_its_last_call_has_ended_as_in_Orleans()
     {
         using var host = Build(static silo =>
             new GatedReads().AddTo(silo.AddIncomingGrainCallFilter(LeavingGrain.WatchAsync))
@@ -92,7 +91,7 @@ public sealed class LeaseSceneTests : IDisposable
         await host.StartAsync();
         var grains = host.Services.GetRequiredService<IGrainFactory>();
         Assert.True(await grains.GetGrain<ILeavingGrain>("stays").Ticks(leaves: false));
-        Assert.False(await grains.GetGrain<ILeavingGrain>("leaves").Ticks(leaves: true));
+        Assert.True(await grains.GetGrain<ILeavingGrain>("leaves").Ticks(leaves: true));
         await host.StopAsync();
     }
 
@@ -106,7 +105,7 @@ public sealed class LeaseSceneTests : IDisposable
         Assert.Equal(42, await worker.Double(21));
 
         gate.EndLease();
-        await Assert.ThrowsAsync<SiloUnavailableException>(() => worker.Double(21));
+        await Assert.ThrowsAsync<RaftUnavailableException>(() => worker.Double(21));
         await host.StopAsync();
     }
 
@@ -244,7 +243,7 @@ public sealed class LeaseSceneTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Configuration_alone_turns_it_on_and_a_call_puts_it_behind_other_filters(bool isCalled)
+    public async Task Configuration_alone_turns_it_on_and_a_call_checks_again_behind_other_filters(bool isCalled)
     {
         using var host = Build(
             silo =>
@@ -261,19 +260,18 @@ public sealed class LeaseSceneTests : IDisposable
         await host.StartAsync();
         Assert.Equal(TimeSpan.FromSeconds(57), host.Services.GetRequiredService<SiloLease>().Length);
         Assert.True(host.Services.GetRequiredService<SiloLease>().IsValid);
-        Assert.Equal(isCalled, host.Services.GetServices<IIncomingGrainCallFilter>().Last() is LeaseFilter);
+        Assert.Equal(isCalled, host.Services.GetServices<IIncomingGrainCallFilter>().Last() is LateLeaseFilter);
         await host.Services.GetRequiredService<IGrainFactory>().GetGrain<IPlaceGrain>("k").Where();
         await host.StopAsync();
     }
 
     [Theory]
     [InlineData(
-        2,
-        "RaftSingleActivationOptions.Lease: found 00:00:02; expected 00:00:02.5000000 to 00:01:00. An election of the "
-            + "clustering voters may take 2 × ElectionTimeout (00:00:01) + 00:00:00.5000000 = 00:00:02.5000000"
+        0.4,
+        "RaftSingleActivationOptions.Lease: found 00:00:00.4000000; expected 00:00:00.5000000 to 00:01:00"
     )]
     [InlineData(61, "RaftSingleActivationOptions.Lease: found 00:01:01")]
-    public async Task A_lease_that_promises_nothing_fails_at_the_start_with_the_sum(double lease, string message)
+    public async Task A_lease_out_of_range_fails_at_the_start(double lease, string message)
     {
         var failure = await Assert.ThrowsAsync<OrleansConfigurationException>(async () =>
         {
@@ -342,64 +340,6 @@ public sealed class LeaseSceneTests : IDisposable
         builder.Configuration.AddInMemoryCollection(more);
         builder.UseOrleans(configure);
         return builder.Build();
-    }
-
-    /// <summary>The voters' answers, and the clock of the lease, which stands until the test moves it.</summary>
-    private sealed class GatedReads : TimeProvider, IMembershipReads
-    {
-        private volatile bool _isShut;
-        private long _skipped;
-        private TaskCompletionSource? _lost;
-
-        public IMembershipReads? Reads { get; set; }
-
-        public bool IsShut
-        {
-            get => _isShut;
-            set => _isShut = value;
-        }
-
-        public void AddTo(ISiloBuilder silo)
-        {
-            silo.Services.AddKeyedSingleton<TimeProvider>(typeof(SiloLease), this);
-            silo.UseRaftSingleActivation();
-            silo.Services.AddHealthChecks().AddRaftSingleActivation();
-            silo.Services.AddSingleton<IMembershipReads>(services =>
-            {
-                Reads = new MembershipQuorumReads(services.GetRequiredService<ClusteringNode>());
-                return this;
-            });
-        }
-
-        /// <summary>As if the silo had been frozen for a minute, and got no answer since.</summary>
-        public void EndLease()
-        {
-            IsShut = true;
-            Interlocked.Add(ref _skipped, 60 * TimestampFrequency);
-        }
-
-        /// <summary>Completes when a question was asked that gets no answer.</summary>
-        public Task LoseNextAsync()
-        {
-            var lost = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            Volatile.Write(ref _lost, lost);
-            return lost.Task;
-        }
-
-        public override long GetTimestamp() => Interlocked.Read(ref _skipped);
-
-        public Task<IReadOnlyList<MembershipLeaseRow>> ReadAsync(CancellationToken cancellationToken)
-        {
-            if (Interlocked.Exchange(ref _lost, null) is { } lost)
-            {
-                lost.SetResult();
-                return new TaskCompletionSource<IReadOnlyList<MembershipLeaseRow>>().Task.WaitAsync(cancellationToken);
-            }
-
-            return IsShut
-                ? Task.FromException<IReadOnlyList<MembershipLeaseRow>>(new TimeoutException("the gate is shut"))
-                : Reads!.ReadAsync(cancellationToken);
-        }
     }
 
     private sealed class Observer : IDoubling

@@ -3,6 +3,7 @@ using ClusteringSilo;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
+using Orleans.GrainDirectory;
 using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.Runtime.Placement;
@@ -63,23 +64,26 @@ public sealed class MissedSiloTests : IDisposable
     }
 
     [Fact]
-    public async Task A_call_that_waited_in_an_earlier_filter_does_not_begin_on_an_activation_that_was_replaced()
+    public async Task A_grain_that_deactivates_while_its_range_is_recovered_is_not_activated_again_before_its_last_call_ends()
     {
         using IHost home = Build(0),
             owner = Build(1);
         await home.StartAsync();
         var held = _held = new(TaskCreationOptions.RunContinuationsAsynchronously);
         var waiting = WhereAsync(home, "grain");
-        (await held.Task).Deactivate(new(DeactivationReasonCode.ApplicationRequested, "as DeactivateOnIdle does"));
+        var leaving = await held.Task;
+        leaving.Deactivate(new(DeactivationReasonCode.ApplicationRequested, "as DeactivateOnIdle does"));
 
-        // The owner recovers its range, without the grains that are being deactivated.
+        // The owner recovers its range. Orleans omits the grains that are being deactivated.
         _tables["owner"].SkipsOwnStart = true;
         await owner.StartAsync();
-        Assert.Equal("owner", await WhereAsync(owner, "grain"));
-
+        var entry = await owner.Services.GetRequiredKeyedService<IGrainDirectory>("default").Lookup(leaving.GrainId);
         _released.SetResult();
-        var refused = await Assert.ThrowsAsync<SiloUnavailableException>(() => waiting);
-        Assert.Contains("waited in a call filter", refused.Message, StringComparison.Ordinal);
+        Assert.Equal(leaving.ActivationId, entry?.ActivationId);
+
+        Assert.Equal("home", await waiting);
+        await leaving.Deactivated;
+        Assert.Equal("owner", await WhereAsync(owner, "grain"));
         await Task.WhenAll(owner.StopAsync(), SeesAsync(home, active: 1));
         await home.StopAsync();
     }
@@ -204,15 +208,22 @@ public sealed class MissedSiloTests : IDisposable
         silo.Configure<GrainDirectoryOptions>(directory =>
             directory.GetPartitionBoundaries = (address, _) => [(uint)Array.IndexOf(_ports, address.Endpoint.Port)]
         );
-        silo.AddIncomingGrainCallFilter(context =>
-            name == "owner"
-            && context.MethodName == "RecoverRegisteredActivations"
-            && context.Request.GetArgument(2) is SiloAddress asker
-            && asker.Endpoint.Port == _ports[2]
-                ? _answer = context.Invoke()
-                : context.Invoke()
-        );
+        if (name == "owner")
+        {
+            silo.Services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(new VisitorWatch(this)));
+        }
+
         silo.AddIncomingGrainCallFilter(HoldAsync);
         silo.UseRaftSingleActivation(static options => options.Lease = TimeSpan.FromMinutes(1));
+    }
+
+    private sealed class VisitorWatch(MissedSiloTests test) : IIncomingGrainCallFilter
+    {
+        public Task Invoke(IIncomingGrainCallContext context) =>
+            context.MethodName == "RecoverRegisteredActivations"
+            && context.Request.GetArgument(2) is SiloAddress asker
+            && asker.Endpoint.Port == test._ports[2]
+                ? test._answer = context.Invoke()
+                : context.Invoke();
     }
 }

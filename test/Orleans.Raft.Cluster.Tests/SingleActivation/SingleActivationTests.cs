@@ -16,7 +16,7 @@ namespace Orleans.Raft.Cluster.Tests.SingleActivation;
 public sealed class SingleActivationTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Lease = TimeSpan.FromSeconds(
-        FromEnvironment("ORLEANS_RAFT_ACTIVATION_LEASE") ?? 2.5
+        FromEnvironment("ORLEANS_RAFT_ACTIVATION_LEASE") ?? 1
     );
 
     private static readonly double Seconds = FromEnvironment("ORLEANS_RAFT_ACTIVATION_SECONDS") ?? 0;
@@ -74,6 +74,53 @@ public sealed class SingleActivationTests(ITestOutputHelper output)
             silos.UntilAsync(busiest, static history => history.Late >= (Seconds > 0 ? 200 : 1))
         );
         Report(silos.History, "cut off");
+    }
+
+    [Fact]
+    [Trait("Suite", "Nightly")]
+    public async Task With_no_option_no_call_sees_an_older_state_than_one_that_had_ended_before_it_began()
+    {
+        await using var silos = new ActivationScene(lease: TimeSpan.FromSeconds(-1));
+        await silos.AllServeAsync(seconds: 1);
+        foreach (var (silo, harm) in ((Harm[])[Harm.Freeze, Harm.CutFromAll, Harm.Kill]).Index())
+        {
+            // Long enough for an eviction, and for writes of the other silos to most grains.
+            await HarmAsync(silos, silo, harm, static () => PassAsync(3 * SiloHost.ShortEviction));
+            silos.Mend();
+            output.WriteLine($"{harm}: {await silos.AllServeAsync()} silos joined again");
+        }
+
+        for (var silo = 0; silo < ActivationScene.Count; silo++)
+        {
+            await silos[silo].StopAsync();
+            await silos.AllServeAsync(seconds: 1);
+        }
+
+        var answers = silos.Tallies;
+        var stale = answers.GroupBy(static answer => answer.Grain).Sum(CountStale);
+        output.WriteLine(
+            $"{stale} of {answers.Count} answers were stale; the highest was {answers.Max(static answer => answer.Value)}"
+        );
+        Safety.Check(() => Assert.Equal(0, stale));
+        Assert.Contains(answers, static answer => answer.Value > 1);
+    }
+
+    private static int CountStale(IEnumerable<TallyAnswer> answers)
+    {
+        var ended = new Queue<TallyAnswer>(answers.OrderBy(static answer => answer.Ended));
+        var known = 0;
+        var stale = 0;
+        foreach (var answer in answers.OrderBy(static answer => answer.Began))
+        {
+            while (ended.Peek().Ended < answer.Began)
+            {
+                known = Math.Max(known, ended.Dequeue().Value);
+            }
+
+            stale += answer.Value < known ? 1 : 0;
+        }
+
+        return stale;
     }
 
     private async Task PauseKillAndCutAsync(ActivationScene silos)

@@ -8,7 +8,7 @@ public sealed class HealthCheckTests
 {
     [Theory]
     [InlineData("UseRaftClustering")]
-    [InlineData("UseRaftSingleActivation")]
+    [InlineData("UseRaft")]
     public async Task A_check_without_its_feature_names_the_missing_call(string call)
     {
         var checks = new ServiceCollection().AddLogging().AddHealthChecks();

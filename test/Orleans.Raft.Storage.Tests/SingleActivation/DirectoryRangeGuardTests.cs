@@ -15,7 +15,7 @@ public sealed class DirectoryRangeGuardTests
     private readonly DirectoryRangeGuard _recoveries;
 
     public DirectoryRangeGuardTests() =>
-        _recoveries = new DirectoryRangeGuard(_membership, Self, new Deactivations(static _ => null));
+        _recoveries = new DirectoryRangeGuard(_membership, Self, new RunningActivations(find: null));
 
     [Fact]
     public void A_silo_that_is_known_to_be_active_is_answered_without_the_voters()

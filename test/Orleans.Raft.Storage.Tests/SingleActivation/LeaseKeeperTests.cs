@@ -25,6 +25,7 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
             _cluster,
             _lease,
             new DeathDeclarations(TimeProvider.System),
+            new EvictedSenders(),
             _cluster,
             Self,
             TimeProvider.System,

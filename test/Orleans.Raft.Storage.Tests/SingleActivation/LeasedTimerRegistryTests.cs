@@ -17,7 +17,9 @@ public sealed class LeasedTimerRegistryTests : ITimerRegistry, IGrainTimer
     public LeasedTimerRegistryTests()
     {
         var lease = SiloLeaseTests.Lease(_time.AtRate(1), TimeSpan.FromSeconds(5));
-        _timer = new LeasedTimerRegistry(this, lease, new Deactivations(static _ => null)).RegisterGrainTimer(
+        var activations = new RunningActivations(find: null);
+        var grains = new LeasedGrains(lease, activations, coversAll: true);
+        _timer = new LeasedTimerRegistry(this, lease, grains, activations).RegisterGrainTimer(
             DispatchProxy.Create<IGrainContext, EmptyProxy>(),
             static (_, _) => throw new InvalidOperationException("A tick ran without a lease."),
             0,
@@ -69,9 +71,10 @@ public sealed class LeasedTimerRegistryTests : ITimerRegistry, IGrainTimer
 
     void IDisposable.Dispose() { }
 
-    /// <summary>Answers each call with null.</summary>
+    /// <summary>Answers each call with a default value.</summary>
     public class EmptyProxy : DispatchProxy
     {
-        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) => null;
+        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>
+            targetMethod!.ReturnType == typeof(GrainId) ? default(GrainId) : null;
     }
 }

@@ -105,6 +105,7 @@ public sealed class OrleansInternalsTests
     [InlineData("IGrainDirectoryPartition", typeof(IChanged), "DeregisterAsync(MembershipVersion, GrainAddress")]
     [InlineData("IGrainDirectoryPartition", typeof(IChanged), "has the unknown method ValueTask TakeRangeAsync()")]
     [InlineData("ActivationDirectory", typeof(IChanged), "FindTarget(GrainId)")]
+    [InlineData("RingRange", typeof(IChanged), "lacks Contains(UInt32)")]
     [InlineData("GrainTimer", typeof(IChanged), "are not calls of IGrainTimerInvoker")]
     public void A_release_that_differs_is_refused_with_the_difference_and_the_remedy(
         string name,

@@ -59,6 +59,8 @@ const ports = view => view.status.ports?.isOpen && card('Open ports', h('p.padde
     run: () => post('ports/close'),
   }), 'risky'));
 
+const activations = view => view.status.activations && card('Single activation', h('p.padded', view.status.activations));
+
 const pause = view => view.status.autopilotPausedUntil && card('The autopilot is paused',
   h('p.padded', `It repairs and moves nothing until ${date(view.status.autopilotPausedUntil)}.`), resumeButton(view));
 
@@ -94,6 +96,7 @@ export default {
     verdict(view),
     h('div', ports(view)),
     h('div', upgrade(view)),
+    h('div', activations(view)),
     h('div', pause(view)),
     summary(view.status),
     recentJobs(view, data.jobs),

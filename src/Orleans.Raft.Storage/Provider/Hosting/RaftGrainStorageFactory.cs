@@ -61,6 +61,7 @@ internal static class RaftGrainStorageFactory
         )
         {
             Coordinator = UniqueRegistration.Find(parts),
+            Leases = options.ReadMode is RaftReadOptions.Local ? null : services.GetService<IGrainLeases>(),
         };
         var activators = parts.Shared<IActivatorProvider>();
         var codec = new StateCodec(parts.Name, options, router, parts.Serializers, activators, seams, logger);

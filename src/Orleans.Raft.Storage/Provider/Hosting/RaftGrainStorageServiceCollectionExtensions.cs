@@ -17,6 +17,7 @@ using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.Releases;
+using Orleans.Raft.Storage.SingleActivation;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Transactions;
 using Orleans.Raft.Storage.Unique;
@@ -115,8 +116,8 @@ public static class RaftGrainStorageServiceCollectionExtensions
             services.AddSummarizedLog<RaftGrainStorage>(["Name", "GrainType"]);
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
             services.AddSingleton<IConfigureGrainContextProvider>(new MigrationVeto());
-            var filter = new FailedWriteFilter(new RefusalFilter());
-            services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter>(filter));
+            services.AddLease();
+            services.AddSingleton(new LeaseFilter.Next(new FailedWriteFilter(new RefusalFilter())));
             services.AddSingleton<BackingStorageStartGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
                 provider.GetRequiredService<BackingStorageStartGate>()

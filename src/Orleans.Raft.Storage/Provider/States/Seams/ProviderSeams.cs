@@ -23,4 +23,7 @@ internal sealed record ProviderSeams(
 {
     /// <summary>Obtains what a write needs from other groups. Unique indexes attach here.</summary>
     public IWriteCoordinator? Coordinator { get; init; }
+
+    /// <summary>Keeps a grain from answering from an old state. Null if the provider's reads may be stale anyway.</summary>
+    public IGrainLeases? Leases { get; init; }
 }
