@@ -42,7 +42,10 @@ public sealed class OutageTests(OutageTests.Silos silos, ITestOutputHelper outpu
             await _rig.KillAsync(3);
             await ExpectMembersAsync(1, 2);
             await _rig[2].Process.PauseAsync();
-            await _rig[1].Process.NextLineAsync("Error while processing suspect or kill lists");
+
+            // A new connection to its voter has timed out. By then the silence has lasted for EvictAfter,
+            // and Orleans has queued votes.
+            await _rig[1].Process.NextLineAsync("It took longer than");
 
             await _rig[2].Process.ResumeAsync();
             await _rig[1].Process.WaitForLineAsync("is not evicted for now: the other voters that run are no majority");

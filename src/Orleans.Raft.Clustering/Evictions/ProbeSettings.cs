@@ -58,15 +58,6 @@ internal sealed class ProbeSettings(
         return ValidateOptionsResult.Success;
     }
 
-    /// <summary>The distributed directory withholds a dead silo's grains for its lease less the time of detection.</summary>
-    public void Configure(GrainDirectoryOptions directory, ClusterMembershipOptions membership)
-    {
-        if (EvictAfter is not null && directory.RangeLeaseDuration == new GrainDirectoryOptions().RangeLeaseDuration)
-        {
-            directory.RangeLeaseDuration = membership.MaxProbeTimeout * membership.NumMissedProbesLimit;
-        }
-    }
-
     private static object ProbesOf(ClusterMembershipOptions options) =>
         (
             options.ProbeTimeout,

@@ -9,6 +9,7 @@ using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.Engine;
+using Orleans.Raft.Storage.SingleActivation;
 
 namespace Orleans.Hosting;
 
@@ -105,6 +106,7 @@ public static class RaftClusteringHostingExtensions
                 Lifetime = services.GetService<IHostApplicationLifetime>(),
                 Admits = services.GetRequiredService<EvictionGate>().Admits,
             });
+            services.AddLeaseOfVoters();
         });
     }
 
@@ -123,11 +125,6 @@ public static class RaftClusteringHostingExtensions
             static services => services.GetRequiredService<ProbeSettings>(),
             IdleService.Instance
         );
-        services
-            .AddOptions<GrainDirectoryOptions>()
-            .PostConfigure<ProbeSettings, IOptions<ClusterMembershipOptions>>(
-                static (directory, settings, membership) => settings.Configure(directory, membership.Value)
-            );
         services.AddSingleton<EvictionGate>();
         services.Decorate<IClusterMembershipService>(
             (provider, orleans) =>

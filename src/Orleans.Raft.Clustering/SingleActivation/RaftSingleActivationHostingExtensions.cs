@@ -54,7 +54,6 @@ public static class RaftSingleActivationHostingExtensions
         // Configuration and code may both have asked for it.
         if (!services.Has<LeaseRegistration.AllGrains>())
         {
-            services.AddLeaseOfVoters();
             services.AddSingleton<LeaseRegistration.AllGrains>();
             services.RelyOnOrleans(OrleansInternals.Feature, OrleansInternals.FindDifferences);
             services.TryAddSingleton<IGrainDirectoryCache>(DirectMappedCache.Create);

@@ -11,11 +11,11 @@ namespace Orleans.Raft.Storage.Tests.Clustering;
 public sealed class ProbeSettingsTests
 {
     [Fact]
-    public void One_option_sets_the_probes_and_the_lease_of_the_directory()
+    public void One_option_sets_the_probes_and_the_directory_adds_no_wait()
     {
-        Assert.Equal((1, 5, 5, 15), Seconds(static _ => { }));
+        Assert.Equal((1, 5, 5, 0), Seconds(static _ => { }));
         Assert.Equal(
-            (1, 2, 7, 6),
+            (1, 2, 7, 0),
             Seconds(static services =>
                 services
                     .Configure<RaftClusteringOptions>(static options => options.EvictAfter = TimeSpan.FromSeconds(6))
@@ -30,13 +30,13 @@ public sealed class ProbeSettingsTests
     public void The_settings_of_the_application_win_however_late_it_makes_them()
     {
         Assert.Equal(
-            (10, 40, 60, 30),
+            (10, 40, 60, 0),
             Seconds(static services =>
                 services.PostConfigure<ClusterMembershipOptions>(static options => options.ProbeTimeout *= 2)
             )
         );
         Assert.Equal(
-            (5, 20, 60, 30),
+            (5, 20, 60, 0),
             Seconds(static services =>
                 services.Configure<RaftOptions>(static raft => raft.SilentConnectionTimeout = TimeSpan.FromSeconds(12))
             )
