@@ -43,6 +43,9 @@ internal sealed class TestSilos
             {
                 options.SiloName = _stopped.TryDequeue(out var name) ? name : options.SiloName;
                 one.Services.AddSingleton<SharedGrainDirectory>();
+
+                // Before a storage wraps Orleans' registry of timers.
+                RealTime.Keep(one.Services);
                 silo(one);
                 Configure(one.Services, faults);
             }
@@ -249,7 +252,6 @@ internal sealed class TestSilos
 
         // A purge would make the effect of a fault depend on how long the cluster has run.
         services.PostConfigureAll<RaftGrainStorageOptions>(static one => one.ClearedStateRetention = TimeSpan.MaxValue);
-        RealTime.Keep(services);
 
         // Orleans sets no timer for a reminder beyond this window, so a jump of a fake clock would pass it by.
         services.PostConfigure<ReminderOptions>(static reminders =>

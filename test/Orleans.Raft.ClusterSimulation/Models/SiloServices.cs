@@ -98,6 +98,7 @@ internal static class SiloServices
         )
         {
             return service.ServiceType != typeof(IIncomingGrainCallFilter)
+                && service.ServiceType != typeof(IGrainLeases)
                 && service.ServiceType != typeof(IOutgoingGrainCallFilter);
         }
 
@@ -106,6 +107,7 @@ internal static class SiloServices
             : service.ImplementationType ?? service.ImplementationFactory?.Method.DeclaringType;
         return origin?.Assembly.FullName!.StartsWith("Orleans.Raft", StringComparison.Ordinal) is true
             && origin.DeclaringType != typeof(PortGuardExtensions)
+            && origin.DeclaringType != typeof(Orleans.Raft.Storage.SingleActivation.LeaseRegistration)
             && origin != typeof(OrleansInternalsCheck);
     }
 
