@@ -15,7 +15,7 @@ internal static class LoneHost
 {
     public static async Task RunAsync(string[] arguments)
     {
-        var builder = Host.CreateApplicationBuilder();
+        var builder = Host.CreateApplicationBuilder(["--environment", Environments.Development]);
         builder.UseOrleans(silo =>
             silo.UseLocalhostClustering(Number(arguments[1]), Number(arguments[2])).AddRaftGrainStorage("raft")
         );

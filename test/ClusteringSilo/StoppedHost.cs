@@ -17,7 +17,7 @@ internal sealed class StoppedHost(int stage, string ending) : ILifecycleParticip
     public static Task RunAsync(string[] arguments)
     {
         var numbers = Array.ConvertAll(arguments[1..4], static text => int.Parse(text, CultureInfo.InvariantCulture));
-        var builder = Host.CreateApplicationBuilder();
+        var builder = Host.CreateApplicationBuilder(["--environment", Environments.Development]);
         builder.Logging.SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans.Raft", LogLevel.Information);
         builder.UseOrleans(silo =>
             silo.Configure<SiloOptions>(static options => options.SiloName = "s1")

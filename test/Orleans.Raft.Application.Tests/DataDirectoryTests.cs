@@ -13,12 +13,11 @@ public sealed class DataDirectoryTests(ITestOutputHelper output)
     [Fact]
     [Trait("Suite", "Slow")]
     [Trait("Verdict", "Safety")]
-    public async Task Data_is_not_created_in_a_container_and_the_printed_command_moves_it_out_of_one()
+    public async Task The_default_directory_is_created_only_in_development_and_the_printed_command_moves_its_data()
     {
         await using var rig = new SiloRig(output.WriteLine) { Voters = [1] };
-        rig.Variables["DOTNET_RUNNING_IN_CONTAINER"] = "true";
         rig[1].Settings[Setting] = null!;
-        Assert.Contains("s1 runs in a container", await DeployAsync("Production"), StringComparison.Ordinal);
+        Assert.Contains("s1 has no data directory", await DeployAsync("Production"), StringComparison.Ordinal);
 
         Assert.Null(await DeployAsync("Development"));
         await rig.ConnectAsync();

@@ -1,4 +1,3 @@
-using System.Net;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -14,28 +13,9 @@ namespace Orleans.Hosting;
 /// <summary>Applies the <see cref="DataDirectoryRules"/> to a silo, before it creates any file.</summary>
 internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycleParticipant<ISiloLifecycle>
 {
-    // Set by the images of .NET, by Kubernetes, and by Podman and systemd.
-    private static readonly string[] ContainerVariables =
-    [
-        "DOTNET_RUNNING_IN_CONTAINER",
-        "KUBERNETES_SERVICE_HOST",
-        "container",
-    ];
-
     private RaftOptions Settings => OptionsOf<RaftOptions>();
 
     private bool IsDevelopment => services.GetService<IHostEnvironment>()?.IsDevelopment() is true;
-
-    /// <summary>
-    /// What shows that a process runs in a container; null if nothing does. An image's entry point is the process 1.
-    /// Docker's file <c>/.dockerenv</c> does not count, because developers' machines and build agents have it too.
-    /// </summary>
-    public static string? FindContainer(Func<string, string?> variable, int processId) =>
-        Array.Find(ContainerVariables, name => variable(name)?.ToUpperInvariant() is not (null or "" or "0" or "FALSE"))
-            is { } set
-            ? $"{set} is set"
-        : processId == 1 ? "it is the process 1"
-        : null;
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle lifecycle) =>
@@ -72,7 +52,7 @@ internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycle
         {
             KeepsData = Holds(silo.Name, voters is not null, votes) || (votes && voters!.DataDirectory is null),
             Listed = [.. Settings.InitialSilos, .. voters?.Names ?? []],
-            Exposure = IsDevelopment ? null : FindExposure(silo),
+            IsDevelopment = IsDevelopment,
         };
         return services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IFeatureHost))
             ? rules
@@ -90,23 +70,6 @@ internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycle
         Settings.HoldsReplicas is true
         || Settings.InitialSilos.Contains(silo)
         || (Settings.InitialSilos.Count == 0 && (hasVoters ? votes : Settings.HoldsReplicas is null));
-
-    private string? FindExposure(ILocalSiloDetails silo)
-    {
-        var endpoints = OptionsOf<EndpointOptions>();
-        IPEndPoint?[] listening =
-        [
-            endpoints.SiloListeningEndpoint ?? silo.SiloAddress.Endpoint,
-            endpoints.GatewayListeningEndpoint ?? silo.GatewayAddress?.Endpoint,
-            services.GetService<VoterPort>()?.Listen,
-        ];
-        return Array.Find(listening, static one => one is not null && !IPAddress.IsLoopback(one.Address)) is { } open
-            && PortGuard.UsesSockets(services)
-                ? $"listens beyond loopback (on {open})"
-            : FindContainer(Environment.GetEnvironmentVariable, Environment.ProcessId) is { } sign
-                ? $"runs in a container ({sign})"
-            : null;
-    }
 
     private TOptions OptionsOf<TOptions>()
         where TOptions : class => services.GetRequiredService<IOptions<TOptions>>().Value;

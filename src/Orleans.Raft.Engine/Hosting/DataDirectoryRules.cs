@@ -37,8 +37,8 @@ internal sealed record DataDirectoryRules(string Silo, string ServiceId, string?
     /// <summary>The voters and the initial silos, which may share a machine.</summary>
     public IReadOnlyCollection<string> Listed { get; init; } = [];
 
-    /// <summary>What shows that the silo is deployed, such as "runs in a container"; null if nothing does.</summary>
-    public string? Exposure { get; init; }
+    /// <summary>Whether the silo runs in the environment <c>Development</c>, where the default directory will do.</summary>
+    public bool IsDevelopment { get; init; }
 
     /// <summary>Whether the directory has a store, even a damaged one or one that is being renewed.</summary>
     public bool HasData =>
@@ -104,12 +104,12 @@ internal sealed record DataDirectoryRules(string Silo, string ServiceId, string?
     }
 
     private string? FindUnsafeDefault() =>
-        Configured is null && KeepsData && Exposure is not null && !IsPrepared
-            ? $"The silo {Silo} {Exposure}, and has no data directory. It does not use {Own}, because its next "
-                + $"container or release would not find the data there. Set {Setting} (environment variable "
-                + "Orleans__Raft__DataDirectory) to a directory on a persistent volume. If nothing is to outlive the "
-                + "process, set Orleans:Raft:InMemory to true instead. On a developer's machine, set the environment "
-                + "to Development (DOTNET_ENVIRONMENT)."
+        Configured is null && KeepsData && !IsDevelopment && !IsPrepared
+            ? $"The silo {Silo} has no data directory. On a developer's machine, set the environment to Development "
+                + $"(DOTNET_ENVIRONMENT). Elsewhere it does not create {Own}, because its next container or release "
+                + $"would not find the data there. Set {Setting} (environment variable Orleans__Raft__DataDirectory) "
+                + "to an absolute path on a persistent volume. If nothing is to outlive the process, set "
+                + "Orleans:Raft:InMemory to true instead."
             : null;
 
     // The folders that the setting may have meant before it was corrected, such as '"/data"' or '/data/${NAME}'.

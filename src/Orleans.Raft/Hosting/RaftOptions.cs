@@ -83,7 +83,7 @@ public sealed class RaftOptions
 
     /// <summary>Directory of this silo's data. Danger: it belongs to one silo; never copy it, never share it.</summary>
     /// <value>Null, which means <c>raft-data/{silo}</c>. Outside the environment <c>Development</c>, a silo that holds
-    /// replicas or votes does not create that directory if it runs in a container or listens beyond loopback.</value>
+    /// replicas or votes does not create that directory.</value>
     public string? DataDirectory { get; set; }
 
     /// <summary>

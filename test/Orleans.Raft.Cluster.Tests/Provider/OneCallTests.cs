@@ -122,23 +122,15 @@ public sealed class OneCallTests : IAsyncLifetime
         Assert.Empty(Directory.GetFileSystemEntries(_root.Path));
     }
 
-    [Theory]
-    [InlineData(0)]
-    [InlineData(100)]
-    public async Task A_silo_that_would_listen_beyond_loopback_does_not_create_the_default_directory(int offset)
+    [Fact]
+    public async Task One_server_on_the_loopback_address_does_not_create_the_default_directory()
     {
-        var name = $"exposed{_ports[0]}";
-        var settings = Five(name);
-        settings["Orleans:Clustering:Voters"] = $"{name}=127.0.0.1:{_ports[0] + 200}";
+        var name = $"server{_ports[0]}";
+        var settings = Alone();
+        settings["Orleans:Name"] = name;
         settings.Remove("Orleans:Raft:DataDirectory");
-        var open = new IPEndPoint(IPAddress.Any, _ports[0] + offset);
-        var refusal = await RefusalAsync(settings, silo =>
-            silo.UseRaft()
-                .Configure<EndpointOptions>(endpoints =>
-                    _ = offset == 0 ? endpoints.SiloListeningEndpoint = open : endpoints.GatewayListeningEndpoint = open
-                )
-        );
-        Assert.Contains($"listens beyond loopback (on {open})", refusal, StringComparison.Ordinal);
+        var refusal = await RefusalAsync(settings, static silo => silo.UseRaft());
+        Assert.Contains($"{name} has no data directory", refusal, StringComparison.Ordinal);
         Assert.False(Directory.Exists(Path.Combine("raft-data", name)));
     }
 

@@ -15,7 +15,7 @@ public sealed class DataDirectoryRulesTests : IDisposable
     [Fact]
     public async Task A_deployed_silo_opens_the_default_directory_and_creates_it_only_as_a_worker()
     {
-        var rules = Rules("s1") with { Exposure = "runs in a container" };
+        var rules = Rules("s1") with { IsDevelopment = false };
         Assert.Matches("Orleans__Raft__DataDirectory.*InMemory", rules.FindRefusal());
         Assert.Null(Rules("s1").FindRefusal());
         Assert.Null((rules with { KeepsData = false }).FindRefusal());
@@ -38,14 +38,6 @@ public sealed class DataDirectoryRulesTests : IDisposable
         Assert.Contains("name it s1 again", (rules with { Silo = "s2" }).FindRefusal(), StringComparison.Ordinal);
         Assert.Null((rules with { Silo = "s2", ServiceId = "another" }).FindRefusal());
     }
-
-    [Theory]
-    [InlineData("true", 7, "DOTNET_RUNNING_IN_CONTAINER is set")]
-    [InlineData("false", 7, null)]
-    [InlineData(null, 7, null)]
-    [InlineData(null, 1, "it is the process 1")]
-    public void A_container_is_known_by_a_variable_or_by_its_first_process(string? value, int process, string? sign) =>
-        Assert.Equal(sign, DataDirectoryCheck.FindContainer(_ => value, process));
 
     [Theory]
     [InlineData("raft-data/s1")]
