@@ -39,6 +39,25 @@ public sealed class UniqueBuildTests : IDisposable
         });
 
     [Fact]
+    public void While_the_index_is_built_a_new_value_is_refused_and_a_write_that_keeps_its_values_is_not() =>
+        _model.Order.Run(async () =>
+        {
+            await _plain.WriteAsync(1, "ann");
+            await _plain.WriteAsync(2, "bob");
+            await _plain.WriteAsync(3, "cid,dan");
+
+            await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => _silo.WriteAsync(4, "ann"));
+            await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => _silo.WriteAsync(2, "bob,ann"));
+            await _silo.WriteAsync(1, "Ann");
+            await _silo.WriteAsync(3, "dan");
+
+            await _silo.SettleAsync();
+            Assert.True((await _silo.StatusAsync()).IsUnique);
+            await _silo.RefuseAsync(4, "ann");
+            await _silo.WriteAsync(4, "cid");
+        });
+
+    [Fact]
     public void An_added_index_refuses_new_duplicates_lists_old_ones_and_then_refuses_silos_without_it() =>
         _model.Order.Run(async () =>
         {

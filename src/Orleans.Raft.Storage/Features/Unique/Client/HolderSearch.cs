@@ -19,14 +19,11 @@ internal sealed class HolderSearch(IndexGroups groups, IndexBuilder? builder)
     // Writes share the wait for an index, so that those during a long build do not wait at all.
     private readonly ConcurrentDictionary<ulong, Deadline> _waits = new();
 
-    /// <summary>
-    /// Whether another state has one of the values. False also while the index is built for the first time.
-    /// </summary>
+    /// <summary>Whether another state has one of the values.</summary>
     /// <param name="values">The values, of which there is at least one.</param>
-    /// <param name="isGuarded">Whether the index has been unique before, in any version.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="RaftException">A group could not answer, or the index is guarded and not ready.</exception>
-    public async Task<bool> FindsOtherAsync(UniqueValues values, bool isGuarded, CancellationToken cancellationToken)
+    /// <exception cref="RaftException">A group could not answer, or the index is not ready.</exception>
+    public async Task<bool> FindsOtherAsync(UniqueValues values, CancellationToken cancellationToken)
     {
         var index = values.Index;
         var (timeout, time) = groups.Budget;
@@ -46,12 +43,10 @@ internal sealed class HolderSearch(IndexGroups groups, IndexBuilder? builder)
                 );
                 if (!await deadline.TryPauseAsync(Pauses.After(pauses), cancellationToken))
                 {
-                    return !isGuarded
-                        ? false
-                        : throw new RaftIndexNotReadyException(
-                            $"The unique index {index} of '{groups.Provider}' can't check a new value: "
-                                + $"{incomplete.Message}. Nothing was written. Try again when it is ready."
-                        );
+                    throw new RaftIndexNotReadyException(
+                        $"The unique index {index} of '{groups.Provider}' can't check a new value: "
+                            + $"{incomplete.Message}. Nothing was written. Try again when it is ready."
+                    );
                 }
             }
         }

@@ -11,8 +11,7 @@ namespace Orleans.Raft.Storage.Unique;
 /// <param name="Kind">What it has decided.</param>
 /// <param name="Found">The reservation that it has found.</param>
 /// <param name="IsComplete">Whether each stored value of the index has its reservation.</param>
-/// <param name="IsGuarded">Whether it guards a version of the index.</param>
-internal readonly record struct ReservationReply(Result Kind, Reservation? Found, bool IsComplete, bool IsGuarded);
+internal readonly record struct ReservationReply(Result Kind, Reservation? Found, bool IsComplete);
 
 /// <summary>Divides the items of a request among the groups that decide them, and follows splits.</summary>
 internal sealed class ReservationGroups(IndexGroups groups)
@@ -55,7 +54,7 @@ internal sealed class ReservationGroups(IndexGroups groups)
             var isComplete = answer.IsComplete && answer.RecoveredAt >= groups.RecoveredAt;
             foreach (var (at, result) in places.Zip(answer.Results))
             {
-                replies[at] = new(result.Kind, result.Found, isComplete, answer.IsGuarded);
+                replies[at] = new(result.Kind, result.Found, isComplete);
             }
 
             if (places.FindAll(at => replies[at].Kind is Result.NotOwned) is [var first, ..] moved)

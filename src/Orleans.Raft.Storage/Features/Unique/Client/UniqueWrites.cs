@@ -109,7 +109,7 @@ internal sealed class UniqueWrites(
                     replies = await contest.ReserveAsync(values.Index.Stored, values.Wanted);
                 }
 
-                if (await IsDuplicateAsync(values, replies, searches, cancellationToken))
+                if (await IsDuplicateAsync(id, values, replies, searches, cancellationToken))
                 {
                     throw new RaftDuplicateValueException(
                         $"State {id} was not written, because another state has one of its values in the unique index "
@@ -174,19 +174,42 @@ internal sealed class UniqueWrites(
     }
 
     private async ValueTask<bool> IsDuplicateAsync(
+        RaftStateId id,
         UniqueValues values,
         ReservationReply[] replies,
         bool searches,
         CancellationToken cancellationToken
-    ) =>
-        Array.Exists(replies, IsHeld)
-        || (
-            searches
-            && !Array.TrueForAll(replies, static one => one.IsComplete)
-            && await search.FindsOtherAsync(
-                values,
-                Array.Exists(replies, static one => one.IsGuarded),
-                cancellationToken
-            )
-        );
+    )
+    {
+        if (Array.Exists(replies, IsHeld))
+        {
+            return true;
+        }
+
+        if (!searches || Array.TrueForAll(replies, static one => one.IsComplete))
+        {
+            return false;
+        }
+
+        var added = await WithoutStoredAsync(id, values, cancellationToken);
+        return added.Wanted.Count > 0 && await search.FindsOtherAsync(added, cancellationToken);
+    }
+
+    // A record that the build has not reached has no index keys, so all its values look new. Those that its state has
+    // already make no new duplicate, and a write that keeps them need not wait for the build.
+    private async Task<UniqueValues> WithoutStoredAsync(
+        RaftStateId id,
+        UniqueValues values,
+        CancellationToken cancellationToken
+    )
+    {
+        if (await groups.Indexes.ReadAsync(id, cancellationToken) is not { } record)
+        {
+            return values;
+        }
+
+        var (stored, _) = values.Index.Evaluate(record);
+        var added = values.Wanted.FindAll(one => !stored.Contains([(byte)IndexKeyKind.Value, .. one.Value.Span]));
+        return values with { Wanted = added };
+    }
 }
