@@ -34,8 +34,13 @@ internal sealed class ClusteringPortSecurity(PortHandshake handshake, TimeProvid
         string[] none = mayLack ? [""] : [];
         if (!isPlain)
         {
-            // As in TLS, white space around a secret does not count. It does for a voter of 0.6.0.
+            // As in TLS, white space around a secret does not count. It does in the plain handshake.
             return [.. own.Take(1).SelectMany(static one => (string[])[one.Trim(), one]).Distinct(), .. none];
+        }
+
+        if (Keys.HasClientSecret)
+        {
+            return [];
         }
 
         var isOpen = policy.Silos switch

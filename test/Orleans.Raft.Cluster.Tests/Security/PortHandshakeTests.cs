@@ -1,6 +1,8 @@
 using System.IO.Pipelines;
+using System.Net;
 using System.Net.Security;
 using System.Security.Authentication;
+using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Runtime;
@@ -72,6 +74,27 @@ public sealed class PortHandshakeTests : IDisposable
 
         static string Refusal(string secret, bool isSilo) =>
             Assert.Throws<OrleansConfigurationException>(() => Ends.With(secret, isSilo)).Message;
+    }
+
+    [Fact]
+    public async Task A_client_with_the_clients_secret_does_not_take_a_plain_voter_that_proves_that_secret()
+    {
+        var secret = await Ends.ForClientsAsync(Ends.First);
+        var time = TimeProvider.System;
+        var other = new Handshake("shop", secret, static () => new("s1", Guid.NewGuid(), 1, Guid.Empty));
+        await using var listener = new Listener(other, new AdmitsAll(), null, time, NullLogger.Instance);
+        listener.Start(new IPEndPoint(IPAddress.Loopback, 0));
+        var own = new Handshake("shop", secret, static () => new("client", Guid.Empty, 0, Guid.Empty));
+        await using var link = new Link("s1", own, _ => [$"{listener.EndPoint}"], null, time, NullLogger.Instance)
+        {
+            Security = new ClusteringPortSecurity(Ends.With(secret), time),
+        };
+        link.Start();
+
+        await Until.TrueAsync(() =>
+            link.Peer is not null || link.Failure.Contains("only TLS", StringComparison.Ordinal)
+        );
+        Assert.Null(link.Peer);
     }
 
     [Fact]
@@ -224,5 +247,19 @@ public sealed class PortHandshakeTests : IDisposable
         var state = Ends.With(secret, isSilo: true, options).State;
         Assert.Null(state.Attach(_folder.Path, hasCluster));
         return state;
+    }
+
+    private sealed class AdmitsAll : ITransportHandler
+    {
+        public string? Admit(PeerIdentity peer) => null;
+
+        public void OnBatch(PeerIdentity peer, ReadOnlyMemory<byte> body) => Assert.Fail("A client sends no batch.");
+
+        public Task<Answer> AnswerAsync(
+            PeerIdentity peer,
+            FrameKind kind,
+            ReadOnlyMemory<byte> body,
+            CancellationToken cancellationToken
+        ) => Task.FromCanceled<Answer>(new CancellationToken(canceled: true));
     }
 }

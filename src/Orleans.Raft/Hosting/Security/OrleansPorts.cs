@@ -126,7 +126,8 @@ internal sealed partial class OrleansPorts(PortHandshake handshake, TimeProvider
     private async Task<bool> IsPlainAsync(ConnectionContext connection, PortKind port)
     {
         var least = _state.Policy.Silos;
-        if (least is not Protection.Plain && !(least is Protection.Unknown && _state.HasOlderData))
+        var mayBeOpen = least is Protection.Plain || (least is Protection.Unknown && _state.HasOlderData);
+        if (!mayBeOpen || _state.Keys.HasClientSecret)
         {
             return false;
         }

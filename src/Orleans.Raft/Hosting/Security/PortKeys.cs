@@ -55,6 +55,12 @@ internal sealed class PortKeys
 
     public bool HasSecret => Secrets.Length > 0;
 
+    /// <summary>
+    /// Whether the process has only a client's secret. It then never speaks plainly: the plain handshake has one key for
+    /// both ends, so any other client could pose as a voter.
+    /// </summary>
+    public bool HasClientSecret => Array.Exists(Secrets, static one => one.IsOfClient);
+
     /// <summary>False in a client.</summary>
     public bool IsSilo { get; }
 
