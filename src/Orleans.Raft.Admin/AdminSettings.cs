@@ -33,13 +33,16 @@ internal static class AdminSettings
             : options;
     }
 
-    /// <summary>The tokens that are set, with the option's name and the rights of each.</summary>
+    /// <summary>
+    /// The tokens that are set, with the option's name and the rights of each. White space around a token does not count,
+    /// since one from a file often ends with a line break.
+    /// </summary>
     public static IEnumerable<(string Name, string Value, AdminRights Rights)> Tokens(this RaftAdminOptions options) =>
         Given(
-            (nameof(options.Token), options.Token, AdminRights.All),
-            (nameof(options.ViewToken), options.ViewToken, AdminRights.View),
-            (nameof(options.ChangeToken), options.ChangeToken, AdminRights.View | AdminRights.Change),
-            (nameof(options.StatesToken), options.StatesToken, AdminRights.View | AdminRights.States)
+            (nameof(options.Token), options.Token?.Trim(), AdminRights.All),
+            (nameof(options.ViewToken), options.ViewToken?.Trim(), AdminRights.View),
+            (nameof(options.ChangeToken), options.ChangeToken?.Trim(), AdminRights.View | AdminRights.Change),
+            (nameof(options.StatesToken), options.StatesToken?.Trim(), AdminRights.View | AdminRights.States)
         );
 
     /// <summary>The policies that are set, with the option's name and the rights of each.</summary>

@@ -69,6 +69,13 @@ public sealed class AccessTests
         }
     }
 
+    [Fact]
+    public async Task A_token_from_a_file_may_end_with_a_line_break()
+    {
+        await using var app = await StartAsync(static admin => admin.Token = "all-0123456789abcdef\r\n");
+        Assert.Equal(Admitted, await SendAsync(app, Change, "Authorization: Bearer all-0123456789abcdef"));
+    }
+
     [Theory]
     [InlineData("192.0.2.1")]
     [InlineData(null)]

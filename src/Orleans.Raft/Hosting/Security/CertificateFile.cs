@@ -49,10 +49,24 @@ internal sealed partial record CertificateFile(string Path, byte[] Bytes)
     }
 
     /// <summary>The same certificate and key. TLS on Windows can't use a key that is only in memory.</summary>
-    public static X509Certificate2 ForTls(X509Certificate2 withKey) =>
-        OperatingSystem.IsWindows()
-            ? X509CertificateLoader.LoadPkcs12(withKey.Export(X509ContentType.Pkcs12), password: null)
-            : withKey;
+    public static X509Certificate2 ForTls(X509Certificate2 withKey)
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            return withKey;
+        }
+
+        var exported = withKey.Export(X509ContentType.Pkcs12);
+        try
+        {
+            return X509CertificateLoader.LoadPkcs12(exported, password: null);
+        }
+        catch (CryptographicException)
+        {
+            // An account without a loaded profile, as under IIS, has no key store of its own.
+            return X509CertificateLoader.LoadPkcs12(exported, password: null, X509KeyStorageFlags.MachineKeySet);
+        }
+    }
 
     /// <summary>The certificates; at least one.</summary>
     public X509Certificate2Collection ReadCertificates(string? password)

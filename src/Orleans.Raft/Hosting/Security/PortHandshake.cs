@@ -21,7 +21,10 @@ internal sealed class PortHandshake(PortState state, TimeProvider time)
     private static readonly SslApplicationProtocol WithHellos = new("orleans-raft/1");
     private static readonly List<SslApplicationProtocol> Protocols = [WithHellos, new("Orleans1")];
 
-    private readonly Lazy<SslStreamCertificateContext> _forSecret = new(SecretProof.NewCertificate);
+    // A silo makes it at its start, so that a failure ends the start, and not each connection.
+    private SslStreamCertificateContext? _forSecret = state.Keys is { IsSilo: true, HasSecret: true }
+        ? SecretProof.NewCertificate()
+        : null;
 
     public PortState State => state;
 
@@ -123,7 +126,7 @@ internal sealed class PortHandshake(PortState state, TimeProvider time)
         if (Keys.Best is Protection.Secret || (isAsked && state.Allows(port is PortKind.Silo, Protection.Secret)))
         {
             connection.Protection = Protection.Secret;
-            options.ServerCertificateContext = _forSecret.Value;
+            options.ServerCertificateContext = _forSecret ??= SecretProof.NewCertificate();
             return options;
         }
 

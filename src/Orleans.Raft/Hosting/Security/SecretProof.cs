@@ -30,12 +30,24 @@ internal sealed class SecretProof(SslStream stream, PortKind port, ClusterSecret
     private const int NonceBytes = 32;
 
     /// <summary>Makes the certificate of an accepting end. Its dates are never checked.</summary>
+    /// <exception cref="OrleansConfigurationException">The system can't make or keep its key.</exception>
     public static SslStreamCertificateContext NewCertificate()
     {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var request = new CertificateRequest($"CN={Host}", key, HashAlgorithmName.SHA256);
-        var certificate = request.CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(200));
-        return SslStreamCertificateContext.Create(CertificateFile.ForTls(certificate), null, offline: true);
+        try
+        {
+            using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+            var request = new CertificateRequest($"CN={Host}", key, HashAlgorithmName.SHA256);
+            var own = request.CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(200));
+            return SslStreamCertificateContext.Create(CertificateFile.ForTls(own), null, offline: true);
+        }
+        catch (CryptographicException failure)
+        {
+            throw new OrleansConfigurationException(
+                $"The key with which this silo encrypts its connections could not be made: {failure.Message} On "
+                    + "Windows, give its account a user profile, or access to the machine's keys.",
+                failure
+            );
+        }
     }
 
     /// <summary>Runs the dialing end, and returns the silo's hello.</summary>
