@@ -40,6 +40,9 @@ internal sealed class StreamQueue
     /// <summary>Set by the <see cref="QueueMonitor"/> while this silo leads the queue and that makes no progress.</summary>
     public StalledQueue? Stall { get; set; }
 
+    /// <summary>For how long this silo has led the queue without a pulling agent, by the <see cref="QueueMonitor"/>.</summary>
+    public TimeSpan WithoutAgent { get; set; }
+
     /// <summary>Of this silo's latest agent for the queue; null if it has had none.</summary>
     public SubscriberPositions? Positions { get; set; }
 

@@ -71,7 +71,7 @@ internal sealed partial class QueueMonitor(
             return null;
         }
 
-        var (stream, cause) = agentOf(queue.Id.Index) is { Cache.Stopping.IsCancellationRequested: false } agent
+        var (stream, cause) = RunningAgentOf(queue) is { } agent
             ? agent.Registrations.FindOldest()
                 ?? (at.Stream, "That stream has waited longest, and the cause is not known")
             : (at.Stream, "Orleans' pulling agent for the queue is not running");
@@ -98,8 +98,13 @@ internal sealed partial class QueueMonitor(
         return null;
     }
 
+    private PullingAgentContext? RunningAgentOf(StreamQueue queue) =>
+        agentOf(queue.Id.Index) is { Cache.Stopping.IsCancellationRequested: false } agent ? agent : null;
+
     private void Report(StreamQueue queue)
     {
+        var lacksAgent = queue.IsLedHere && provider.IsOpen && RunningAgentOf(queue) is null;
+        queue.WithoutAgent = lacksAgent ? queue.WithoutAgent + Interval : TimeSpan.Zero;
         try
         {
             var stall = Observe(queue) is { } found && queue.IsLedHere ? found : null;

@@ -4,10 +4,13 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Storage.Streams;
 
 /// <summary>What is wrong with the queues that this silo leads.</summary>
-internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHealthFindings
+internal sealed class QueueFindings(IEnumerable<StreamQueues> providers, ILocalSiloDetails silo) : IHealthFindings
 {
     /// <summary>The most stuck deliveries, or stalled queues, that a report names.</summary>
     private const int MaxNamed = 5;
+
+    // A new leader's agent starts only after the agents of its former queues have ended their deliveries.
+    private static readonly TimeSpan AgentLimit = TimeSpan.FromSeconds(20);
 
     private readonly Lock _gate = new();
     private Task _reading = Task.CompletedTask;
@@ -51,6 +54,7 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
             .OrderByDescending(static one => one.Seconds)
             .Take(MaxNamed)
             .Select(static one => one.Describe())
+            .Concat(FindStoppedAgents())
             .Concat(_stored);
 
     /// <inheritdoc/>
@@ -78,6 +82,20 @@ internal sealed class QueueFindings(IEnumerable<StreamQueues> providers) : IHeal
             OrleansStreaming.IsImplicit(failure.Id.Subscription)
                 && provider.Subscribers.FindAbsent(failure.Subscriber, failure.Id.Subscription) is null
         );
+
+    private IEnumerable<Finding> FindStoppedAgents()
+    {
+        var queues = providers.SelectMany(static provider => provider.Found);
+        var idle = queues.Where(static queue => queue.WithoutAgent >= AgentLimit).ToArray();
+        if (idle.Length > 0)
+        {
+            yield return Finding.Degraded(
+                $"No pulling agent runs on {silo.Name} for {MessageText.List(idle.Select(static queue => queue.Id))}, so "
+                    + "no events are delivered from there.",
+                Remedies.ServiceStopped(silo.Name)
+            );
+        }
+    }
 
     private void Refresh() => _stored = [.. Of(Read(FindStuck), Read(FindFull))];
 

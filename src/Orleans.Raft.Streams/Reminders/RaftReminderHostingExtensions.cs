@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Reminders;
 using Orleans.Raft.Storage.Rows;
 
@@ -48,7 +49,12 @@ public static class RaftReminderHostingExtensions
         }
 
         services.AddReminders();
-        services.RelyOnOrleans("The reminder service", ReminderRange.FindDifferences, ReminderRange.Loss);
+        services.RelyOnOrleans("The reminder service", OrleansReminders.FindDifferences, OrleansReminders.Loss);
+        services.AddSingleton<ReminderServiceMonitor>();
+        services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<ReminderServiceMonitor>());
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static one =>
+            one.GetRequiredService<ReminderServiceMonitor>()
+        );
         services.AddRowFamily(RaftReminderTable.Family, new ReminderMachine(), OptionsOf, static provider =>
             ActivatorUtilities.CreateInstance<ReminderBackupFamily>(provider)
         );

@@ -24,25 +24,8 @@ internal sealed class ReminderBackupFamily(
     public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>
         !await _catalog.ExportAsync(progress: null, cancellationToken).AnyAsync(cancellationToken);
 
-    /// <summary>
-    /// Makes Orleans read this silo's reminders now, instead of at its next periodic refresh. It has no call for that, but
-    /// does so whenever it is told the silo's range of the ring.
-    /// </summary>
-    public Task RefreshAsync()
-    {
-        if (!ReminderRange.IsKnown || services.GetService<IReminderService>() is not GrainService service)
-        {
-            return Task.CompletedTask;
-        }
-
-        var refreshing = new TaskCompletionSource<Task>(TaskCreationOptions.RunContinuationsAsynchronously);
-        ((IGrainContext)service).Scheduler.QueueAction(() =>
-            refreshing.SetResult(
-                service.OnRangeChange(ReminderRange.Of(service), ReminderRange.Of(service), increased: false)
-            )
-        );
-        return refreshing.Task.Unwrap();
-    }
+    /// <summary>Makes Orleans read this silo's reminders now, instead of at its next periodic refresh.</summary>
+    public Task RefreshAsync() => OrleansReminders.RefreshAsync(services.GetService<IReminderService>());
 
     /// <inheritdoc/>
     public override async Task<GroupOfRecord?> FindGroupsAsync(CancellationToken cancellationToken)

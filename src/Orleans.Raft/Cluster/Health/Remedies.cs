@@ -683,6 +683,10 @@ internal static class Remedies
                 + "For any other cause, restart the silo that leads the queue."
         );
 
+    /// <summary>Orleans' reminder service or a pulling agent is stopped on a silo that runs.</summary>
+    public static Remedy ServiceStopped(string silo) =>
+        new("service-stopped", $"If your code has stopped it, start it again. Otherwise restart {silo}.", silo);
+
     /// <summary>A queue's oldest undelivered event is old.</summary>
     public static Remedy SubscribersLag() =>
         new(
