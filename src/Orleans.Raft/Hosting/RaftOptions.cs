@@ -157,8 +157,9 @@ public sealed class RaftOptions
 
     /// <summary>
     /// Whether external clients may call <c>IRaftManagementGrain</c>, which shows the cluster and moves or removes
-    /// replicas. If false, each such call fails with a <c>RaftException</c>; grains and services in silos can still
-    /// make it. The silo that runs a call decides, so give all silos the same value.
+    /// replicas, and may change or stop Orleans' own services. If false, each such call fails with a
+    /// <c>RaftException</c>; grains and services in silos can still make it. The silo that runs a call decides, so give
+    /// all silos the same value.
     /// </summary>
     /// <value>False.</value>
     public bool AllowClientManagement { get; set; }

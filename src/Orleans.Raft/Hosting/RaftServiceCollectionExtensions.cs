@@ -38,9 +38,7 @@ public static class RaftServiceCollectionExtensions
 
         services.AddOptions<RaftOptions>();
         services.BindRaftOptions();
-        services.AddErrorsOf(typeof(RaftException).Assembly);
         services.AddMetrics();
-        services.AddSummarizedLog<RaftHost>(RepeatingEvents.Subjects, RepeatingEvents.Contains);
         services.AddTransient<IConfigurationValidator, RaftOptionsValidator>();
         services.AddSingleton<IPostConfigureOptions<SiloOptions>, SingleSiloNameConfigurator>();
         services.AddSingleton(static provider =>
@@ -71,7 +69,6 @@ public static class RaftServiceCollectionExtensions
             ActivatorUtilities.CreateInstance<SilentConnections>(provider, SiloTime.Of(provider))
         );
         services.AddSingleton<SiloDirectory>();
-        services.AddSingleton<ClientGuard>();
         services.AddSingleton<RaftEndpointClient>();
         services.AddSingleton<CallRejections>();
         services.RelyOnOrleans("Raft", CallFilterAdapter.FindDifferences, CallFilterAdapter.Loss);

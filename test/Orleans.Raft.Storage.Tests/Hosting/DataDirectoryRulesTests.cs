@@ -92,7 +92,7 @@ public sealed class DataDirectoryRulesTests : IDisposable
     }
 
     private DataDirectoryRules Rules(string silo, string? configured = null) =>
-        new(silo, "shop", configured) { WorkingDirectory = _root.Path };
+        new(silo, "shop", configured) { WorkingDirectory = _root.Path, IsDevelopment = true };
 
     private async Task CreateAsync(string folder, string silo) => await (await OpenAsync(folder, silo)).DisposeAsync();
 

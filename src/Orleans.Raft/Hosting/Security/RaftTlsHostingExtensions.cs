@@ -5,6 +5,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Hosting;
 
@@ -81,7 +82,7 @@ public static class RaftTlsHostingExtensions
             ActivatorUtilities.CreateInstance<OrleansPorts>(provider, Platform.Current.Time);
     }
 
-    /// <summary>The same for a silo, which also refuses open ports, and closes those of an older cluster. Adds that once.</summary>
+    /// <summary>The same for a silo, which also guards its gateway, refuses open ports, and closes those of an older cluster.</summary>
     internal static IServiceCollection AddSiloPorts(this IServiceCollection services)
     {
         if (services.AddTlsFiles().Any(static service => service.ServiceType == typeof(PortCloser)))
@@ -89,6 +90,11 @@ public static class RaftTlsHostingExtensions
             return services;
         }
 
+        services.BindRaftOptions();
+        services.AddErrorsOf(typeof(RaftException).Assembly);
+        services.AddSummarizedLog<RaftHost>(RepeatingEvents.Subjects, RepeatingEvents.Contains);
+        services.AddSingleton<ClientGuard>();
+        services.AddSingleton<IIncomingGrainCallFilter, GatewayFilter>();
         services.AddTransient<IConfigurationValidator, OpenPortCheck>();
         services.AddSingleton(static provider =>
             ActivatorUtilities.CreateInstance<PortCloser>(provider, Platform.Current.Time)

@@ -12,8 +12,8 @@ namespace Orleans.Raft.Hosting;
 /// Keeps external clients away from the calls that silos make to each other
 /// (docs/safety/history.md#external-clients). Orleans' gateway passes a client's call on to any grain or grain
 /// service, so a client could send Raft messages, and change states without a grain or a call filter seeing it. Each
-/// grain of this library is its own call filter and asks this class. A filter for the whole silo would slow down the
-/// calls of all other grains.
+/// grain of this library is its own call filter and asks this class. The <see cref="GatewayFilter"/> asks it for
+/// Orleans' own services.
 /// </summary>
 internal sealed partial class ClientGuard(IServiceProvider services, IOptions<RaftOptions> options)
 {
