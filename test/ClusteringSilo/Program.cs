@@ -21,6 +21,7 @@ internal static class Program
             "activation" => ActivationHost.RunAsync(arguments),
             "golden" => GoldenCluster.RunAsync(arguments[1]),
             "lone" => LoneHost.RunAsync(arguments),
+            "exiting" => ExitingHost.RunAsync(arguments),
             "stopped" => StoppedHost.RunAsync(arguments),
             "settings" => SettingsHost.RunAsync(),
             "soak" => SoakHost.RunAsync(arguments[1]),

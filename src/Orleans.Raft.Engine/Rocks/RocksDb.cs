@@ -74,8 +74,17 @@ internal sealed unsafe class RocksDb : IDisposable
         Check(error);
     }
 
-    public long ReadNumber(string property) =>
-        long.Parse(TakeText(rocksdb_property_value(Handle, property))!, CultureInfo.InvariantCulture);
+    public long ReadNumber(string property)
+    {
+        var text = TakeText(rocksdb_property_value(Handle, property));
+        if (text is null)
+        {
+            AwaitEndIfExiting();
+            throw new RocksDbException($"Not found: RocksDB has no property {property}");
+        }
+
+        return long.Parse(text, CultureInfo.InvariantCulture);
+    }
 
     /// <summary>Changes an option of the column family.</summary>
     public void SetOption(string name, long value)

@@ -13,10 +13,28 @@ internal static unsafe partial class RocksLibrary
 
     private static readonly Lazy<nint> Loaded = new(Load);
 
-    static RocksLibrary() =>
+    private static volatile bool _isExiting;
+
+    static RocksLibrary()
+    {
         NativeLibrary.SetDllImportResolver(typeof(RocksLibrary).Assembly, static (name, _, _) =>
             name is Name ? Loaded.Value : 0
         );
+        AppDomain.CurrentDomain.ProcessExit += static (_, _) => _isExiting = true;
+    }
+
+    /// <summary>
+    /// For a thread that finds one of the library's static tables empty. The exit of a process destroys them after all
+    /// managed handlers, while background threads still run. Such a thread must neither act on that nor throw, so it
+    /// waits for the moment that is left. The log has all that was acknowledged.
+    /// </summary>
+    public static void AwaitEndIfExiting()
+    {
+        if (_isExiting)
+        {
+            Thread.Sleep(Timeout.Infinite);
+        }
+    }
 
     /// <summary>Loads the library unless it is loaded already.</summary>
     /// <exception cref="IOException">It can't be loaded.</exception>

@@ -3,7 +3,7 @@ using Xunit.Abstractions;
 
 namespace Orleans.Raft.Cluster.Tests.Clustering;
 
-/// <summary>SIGTERM in the stages of a silo's start.</summary>
+/// <summary>SIGTERM in the stages of a silo's start, and an exit without a stop.</summary>
 [Trait("Pace", "Light")]
 public sealed class InterruptedStartTests(ITestOutputHelper output)
 {
@@ -31,5 +31,15 @@ public sealed class InterruptedStartTests(ITestOutputHelper output)
         output.WriteLine(silo.Output);
         Assert.Equal(code, ended);
         Assert.Equal(code != 0, silo.Output.Contains("Unhandled exception", StringComparison.Ordinal));
+    }
+
+    [SkippableFact]
+    public async Task A_process_that_exits_while_its_silo_writes_ends_with_its_own_code()
+    {
+        Requires.That(OperatingSystem.IsLinux(), "Linux, whose C library can slow an exit down");
+        using var folder = new TemporaryDirectory();
+        var command = $"exiting {LoopbackPorts.Take(1)[0]} data";
+        var printed = await Child.RunAsync(Programs.Command(SiloPrograms.Clustering, command, folder: folder.Path));
+        Assert.DoesNotContain("Unhandled exception", printed, StringComparison.Ordinal);
     }
 }
