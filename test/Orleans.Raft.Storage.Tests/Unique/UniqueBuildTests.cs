@@ -31,10 +31,12 @@ public sealed class UniqueBuildTests : IDisposable
     }
 
     [Fact]
-    public void The_first_writes_of_a_cluster_are_unique_before_any_group_has_the_index() =>
+    public void The_first_writes_of_a_cluster_wait_for_the_index_and_are_unique_before_any_group_guards_it() =>
         _model.Order.Run(async () =>
         {
-            await _silo.WriteAsync(1, "ann");
+            var first = _silo.WriteAsync(1, "ann");
+            await _silo.BuildAsync();
+            await first;
             await _silo.RefuseAsync(2, "ann");
         });
 
@@ -47,7 +49,7 @@ public sealed class UniqueBuildTests : IDisposable
             await _plain.WriteAsync(3, "cid,dan");
 
             await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => _silo.WriteAsync(4, "ann"));
-            await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => _silo.WriteAsync(2, "bob,ann"));
+            await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => _silo.WriteAsync(2, "bob,eve"));
             await _silo.WriteAsync(1, "Ann");
             await _silo.WriteAsync(3, "dan");
 
