@@ -103,7 +103,10 @@ public sealed class GoldenPatchTests : IAsyncLifetime
         var records = Purged
             .Select(static key => key.Split('/'))
             .Select(static key => new RaftStateRecord(GrainId.Create("note", key[0]), key[1], new byte[1]));
-        var import = await Catalog.ImportAsync(records.ToAsyncEnumerable(), RaftImportMode.KeepCleared);
+        var import = await Catalog.ImportAsync(
+            records.ToAsyncEnumerable(),
+            new RaftImportOptions { Mode = RaftImportMode.KeepCleared }
+        );
         Assert.Equal((0, Purged.Length), (import.Written, import.Untraced));
         foreach (var key in Purged)
         {

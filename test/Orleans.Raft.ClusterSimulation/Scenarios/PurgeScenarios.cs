@@ -125,7 +125,9 @@ internal static class PurgeScenarios
         Assert.Equal(1, (await ImportAsync(RaftImportMode.RestoreCleared)).Kept);
 
         Task<RaftImportProgress> ImportAsync(RaftImportMode mode) =>
-            cluster.CallAsync(silo => CatalogOf(silo).ImportAsync(saved.ToAsyncEnumerable(), mode, null, default));
+            cluster.CallAsync(silo =>
+                CatalogOf(silo).ImportAsync(saved.ToAsyncEnumerable(), new RaftImportOptions { Mode = mode })
+            );
     }
 
     [Scenario(Seeds = 1)]

@@ -149,7 +149,7 @@ public sealed class StateSerializersTests
             new(Grain(1), "s", Binary.Serialize(new Cart(Text)).ToMemory()),
             new(Grain(2), "s", new Sealed().Serialize(new Cart(Text)).ToMemory()),
         ];
-        await Catalog(silo).ImportAsync(kept.ToAsyncEnumerable(), null, CancellationToken.None);
+        await Catalog(silo).ImportAsync(kept.ToAsyncEnumerable(), default);
         Assert.Equal((Text, Text), (await ReadAsync(silo, 1), await ReadAsync(silo, 2)));
     }
 

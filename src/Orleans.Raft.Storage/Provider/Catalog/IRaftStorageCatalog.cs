@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Orleans.Storage;
 
 namespace Orleans.Raft;
@@ -190,42 +189,15 @@ public interface IRaftStorageCatalog
 
     /// <summary>The same for the records that a listing of any provider or cluster has returned.</summary>
     /// <param name="records">The records.</param>
-    /// <param name="options">How the import runs.</param>
+    /// <param name="options">Null for the defaults.</param>
     /// <param name="cancellationToken">Ends the import in the middle.</param>
     /// <exception cref="RaftException">A group could not answer; the import can be repeated. Or all other rows are
     /// written, and some were refused, as for <see cref="RaftSkipReason.Refused"/>, and there is no
     /// <see cref="RaftImportOptions.OnSkipped"/>.</exception>
-    [OverloadResolutionPriority(-1)]
     Task<RaftImportProgress> ImportAsync(
         IAsyncEnumerable<RaftStateRecord> records,
-        RaftImportOptions options,
+        RaftImportOptions? options = null,
         CancellationToken cancellationToken = default
-    );
-
-    /// <summary>Writes the records of a listing with the mode <see cref="RaftImportMode.AddMissing"/>.</summary>
-    /// <param name="records">The records.</param>
-    /// <param name="progress">Reported to after every few thousand states; may be null.</param>
-    /// <param name="cancellationToken">Ends the copy in the middle.</param>
-    /// <exception cref="RaftException">A group could not answer; the import can be repeated. Or all other rows are
-    /// written, and some were refused, as for <see cref="RaftSkipReason.Refused"/>.</exception>
-    Task<RaftImportProgress> ImportAsync(
-        IAsyncEnumerable<RaftStateRecord> records,
-        IProgress<RaftImportProgress>? progress,
-        CancellationToken cancellationToken
-    );
-
-    /// <summary>Writes the records of a listing, except those of grains that were erased.</summary>
-    /// <param name="records">The records.</param>
-    /// <param name="mode">What happens to states that exist here or were cleared.</param>
-    /// <param name="progress">Reported to after every few thousand states; may be null.</param>
-    /// <param name="cancellationToken">Ends the copy in the middle.</param>
-    /// <exception cref="RaftException">A group could not answer; the import can be repeated. Or all other rows are
-    /// written, and some were refused, as for <see cref="RaftSkipReason.Refused"/>.</exception>
-    Task<RaftImportProgress> ImportAsync(
-        IAsyncEnumerable<RaftStateRecord> records,
-        RaftImportMode mode,
-        IProgress<RaftImportProgress>? progress,
-        CancellationToken cancellationToken
     );
 
     /// <summary>

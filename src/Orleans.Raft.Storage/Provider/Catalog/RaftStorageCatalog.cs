@@ -313,24 +313,9 @@ internal sealed class RaftStorageCatalog(
     /// <inheritdoc/>
     public Task<RaftImportProgress> ImportAsync(
         IAsyncEnumerable<RaftStateRecord> records,
-        IProgress<RaftImportProgress>? progress,
+        RaftImportOptions? options,
         CancellationToken cancellationToken
-    ) => ImportAsync(records, RaftImportMode.AddMissing, progress, cancellationToken);
-
-    /// <inheritdoc/>
-    public Task<RaftImportProgress> ImportAsync(
-        IAsyncEnumerable<RaftStateRecord> records,
-        RaftImportMode mode,
-        IProgress<RaftImportProgress>? progress,
-        CancellationToken cancellationToken
-    ) => ImportAsync(records, new() { Mode = mode, Progress = progress }, ImportSource.Code, cancellationToken);
-
-    /// <inheritdoc/>
-    public Task<RaftImportProgress> ImportAsync(
-        IAsyncEnumerable<RaftStateRecord> records,
-        RaftImportOptions options,
-        CancellationToken cancellationToken
-    ) => ImportAsync(records, options, ImportSource.Code, cancellationToken);
+    ) => ImportAsync(records, options ?? new(), ImportSource.Code, cancellationToken);
 
     /// <inheritdoc/>
     public async Task<RaftImportProgress> ImportAsync<T>(
@@ -366,7 +351,6 @@ internal sealed class RaftStorageCatalog(
     )
     {
         ArgumentNullException.ThrowIfNull(records);
-        ArgumentNullException.ThrowIfNull(options);
         var writer = await BeginImportAsync(options, cancellationToken);
         var number = 0L;
         var rows = records

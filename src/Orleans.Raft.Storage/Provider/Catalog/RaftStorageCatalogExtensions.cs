@@ -45,29 +45,16 @@ public static class RaftStorageCatalogExtensions
         return catalog.ImportAsync<T>(source, stateName, grains, progress: null, cancellationToken);
     }
 
-    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord},
-    /// IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
+    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord}, RaftImportOptions,
+    /// CancellationToken)" path="/*[not(self::param[@name='options'])]"/>
     public static Task<RaftImportProgress> ImportAsync(
         this IRaftStorageCatalog catalog,
         IAsyncEnumerable<RaftStateRecord> records,
-        CancellationToken cancellationToken = default
+        CancellationToken cancellationToken
     )
     {
         ArgumentNullException.ThrowIfNull(catalog);
-        return catalog.ImportAsync(records, progress: null, cancellationToken);
-    }
-
-    /// <inheritdoc cref="IRaftStorageCatalog.ImportAsync(IAsyncEnumerable{RaftStateRecord}, RaftImportMode,
-    /// IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
-    public static Task<RaftImportProgress> ImportAsync(
-        this IRaftStorageCatalog catalog,
-        IAsyncEnumerable<RaftStateRecord> records,
-        RaftImportMode mode,
-        CancellationToken cancellationToken = default
-    )
-    {
-        ArgumentNullException.ThrowIfNull(catalog);
-        return catalog.ImportAsync(records, mode, progress: null, cancellationToken);
+        return catalog.ImportAsync(records, options: null, cancellationToken);
     }
 
     /// <inheritdoc cref="IRaftStorageCatalog.BackupAsync" path="/*[not(self::param[@name='progress'])]"/>
