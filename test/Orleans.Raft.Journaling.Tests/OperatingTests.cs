@@ -183,7 +183,7 @@ public sealed class OperatingTests : IAsyncLifetime
         var meter = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IMeterGrain>(42).GetGrainId();
         await other.CreateStorage(JournalId.FromGrainId(meter)).CreateIfNotExistsAsync();
         Assert.Matches(
-            @"format +program key\s+meter/2A .* 42\s*$",
+            @"key +id .* format\s+42 +meter/2A [^\n]*\s*$",
             await Child.RunAsync(
                 Programs.Tool,
                 "journal",

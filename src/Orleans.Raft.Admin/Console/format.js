@@ -30,6 +30,11 @@ export function duration(from, to) {
 /** Escapes the characters of a grain key that would be invisible, or would reverse the text around them. */
 export const visible = text => text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, one => `\\u${one.codePointAt(0).toString(16).padStart(4, '0')}`);
 
-/** A grain's key as the program wrote it, where that is not the stored one. A question mark shows a guess. */
-export const programKey = ({ key, programKey, keyKind }) =>
-  programKey == null || programKey === key || keyKind === 'string' ? '' : visible(programKey) + (keyKind === 'unknown' ? '?' : '');
+/** A grain's key as the program wrote it. A guess of the silo follows the stored key. */
+export function programKey({ key, programKey, keyKind }) {
+  if (programKey == null || programKey === key) return visible(key ?? '');
+  return visible(keyKind === 'unknown' ? `${key ?? ''} (${programKey}?)`.trim() : programKey);
+}
+
+/** A grain's stored key, where that is not the program's. */
+export const storedKey = grain => visible(grain.key ?? '') === programKey(grain) ? '' : visible(grain.key ?? '');

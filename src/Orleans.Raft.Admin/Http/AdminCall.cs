@@ -57,6 +57,12 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
     public string Required(string name) =>
         Optional(name) ?? throw new AdminException(400, $"The argument '{name}' is missing.");
 
+    /// <summary>An optional argument that is a text or a number.</summary>
+    public string? OptionalText(string name) =>
+        body[name] is JsonObject or JsonArray
+            ? throw new AdminException(400, $"The argument '{name}' must be a text or a number.")
+            : Optional(name);
+
     /// <summary>An optional argument that is true or false.</summary>
     public bool Flag(string name) =>
         Optional(name) switch

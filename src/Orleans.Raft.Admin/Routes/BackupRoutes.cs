@@ -205,7 +205,7 @@ internal sealed class BackupRoutes : IAdminRoutes
         var name = NameOf(call);
         var id = IdOf(call);
         var transfer = TransferOf(call, isUpload: true);
-        var choice = StateIdArguments.Of(call, "stateId", "stateName");
+        var choice = StateIdArguments.ToRead(call, "stateId", "stateName");
         var search = new BackedUpStates(call.Silo.Services, choice);
         return Start(call, "backup-state", $"Read a state from the backup {name}", transfer, "", async job =>
         {
@@ -220,7 +220,7 @@ internal sealed class BackupRoutes : IAdminRoutes
     {
         var now = ServiceOf(call).Silo.Time.GetUtcNow();
         var since = call.Optional("since") is { } text ? RestorePointTime.Parse(text, now) : DateTimeOffset.MinValue;
-        var history = new StateHistory(call.Silo.Services, StateIdArguments.Of(call));
+        var history = new StateHistory(call.Silo.Services, StateIdArguments.ToRead(call));
         call.Silo.Jobs.RequireRoom();
         return Task.FromResult<object?>(
             call.StartJob("backup-history", "Read the history of a state from the backups", async job =>

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
@@ -64,6 +65,7 @@ internal sealed class StateImportRoutes : IAdminRoutes
             throw new PartialChangeException("Some of these lines may be imported. Send them again.", exception);
         }
 
+        var keys = new GrainKeys(services);
         return new
         {
             Read = counts.Sum(static one => one.Read),
@@ -75,9 +77,10 @@ internal sealed class StateImportRoutes : IAdminRoutes
             Refused = counts.Sum(static one => one.Refused),
             Skipped = skipped
                 .OrderBy(static one => one.Row)
-                .Select(static one => new
+                .Select(one => new
                 {
                     Line = one.Row,
+                    Grain = one.GrainId.IsDefault ? null : keys.Describe(one.GrainId),
                     Type = one.GrainId.IsDefault ? null : $"{one.GrainId.Type}",
                     Key = one.GrainId.IsDefault ? null : $"{one.GrainId.Key}",
                     Name = one.StateName,

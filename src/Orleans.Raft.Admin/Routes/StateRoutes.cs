@@ -28,18 +28,6 @@ internal sealed class StateRoutes : IAdminRoutes
             new("POST", "state/accept-loss", AdminRights.States | AdminRights.Change, AcceptLossAsync),
         ];
 
-    /// <summary>The warning that the other reading of a key has a state too; null if it has none.</summary>
-    public static async Task<string?> FindAmbiguityAsync(AdminCall call, StateIdArguments choice, StateId chosen)
-    {
-        var store = StateStore.Select(call.Silo.Services, chosen.Provider).Single();
-        var kind = new StateKind(store, choice.Type, StateView.Of(chosen, choice.Forms).Name);
-        return
-            choice.OtherKeys is [var other, ..]
-            && await store.ReadStoredAsync(kind.KeyOf(other), call.Aborted) is { Exists: true }
-            ? choice.DescribeAmbiguity()
-            : null;
-    }
-
     private static async Task<object?> ListKindsAsync(AdminCall call) => new { Types = await KindsAsync(call) };
 
     // The kinds that match the arguments provider, type and name, in the order of their keys.
@@ -197,23 +185,20 @@ internal sealed class StateRoutes : IAdminRoutes
 
     private static async Task<object?> GetAsync(AdminCall call)
     {
-        var choice = StateIdArguments.Of(call);
+        var choice = StateIdArguments.ToRead(call);
         var (store, id, record) = await FindAsync(call, choice);
         var view = StateView.Of(id, choice.Forms) with
         {
             Group = $"{await store.GroupOfAsync(record, call.Aborted)}",
             Etag = record.ETag,
         };
-        return StateValueView.Of(view, record, choice.Forms) with
-        {
-            Ambiguity = await FindAmbiguityAsync(call, choice, id),
-        };
+        return StateValueView.Of(view, record, choice.Forms) with { Ambiguity = choice.Ambiguity };
     }
 
     private static async Task<object?> ClearAsync(AdminCall call)
     {
         var etag = call.Required("etag");
-        var choice = StateIdArguments.Of(call);
+        var choice = StateIdArguments.ToChange(call, "state clear");
         var (store, id, record) = await FindAsync(call, choice);
         var found = await store.Access.ReadForChangeAsync(StateStore.IdOf(id.Key), call.Aborted);
         if (found.Precondition.ToETag() != etag || !await store.Access.TryClearAsync(found, CancellationToken.None))
@@ -320,7 +305,7 @@ internal sealed class StateRoutes : IAdminRoutes
             ? choice.Single(found)
             : throw new AdminException(
                 404,
-                $"No grain of the type '{choice.Type}' has a state. 'orleans-raft state types' lists the types."
+                $"No grain of the type '{choice.Type}' has a state.{TypedGrainType.Hint(choice.Forms, choice.Type)}"
             );
     }
 

@@ -30,7 +30,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
 
     private static async Task<object?> PutAsync(AdminCall call)
     {
-        var choice = StateIdArguments.Of(call);
+        var choice = StateIdArguments.ToChange(call, "state put");
         var etag = call.Required("etag");
         var given = JsonInput.Parse(await ReadBodyAsync(call));
         var (target, type) = await FindDeclaredAsync(call, choice, etag);
@@ -97,7 +97,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
 
     private static async Task<object?> RestoreAsync(AdminCall call)
     {
-        var choice = StateIdArguments.Of(call);
+        var choice = StateIdArguments.ToChange(call, "state restore");
         var serializerId = new SerializerId((uint)call.Number("serializerId", 1, (1 << SerializerId.Bits) - 1));
         var payload = await ReadBodyAsync(call);
         var target = await ReadTargetAsync(call, StateId.Parse(call.Required("id")));
@@ -153,7 +153,6 @@ internal sealed class StateWriteRoutes : IAdminRoutes
                     Bytes = target.Found.Stored?.Payload.Length ?? 0,
                 },
                 target.Exists,
-                Ambiguity = await StateRoutes.FindAmbiguityAsync(call, choice, target.Id),
             };
         }
 
@@ -177,7 +176,6 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         string etag
     )
     {
-        var kind = choice.Forms.KindOf(choice.Type);
         var stores = StateStore.Select(call.Silo.Services, choice.Provider);
         var found = new List<(StateId Id, (Target Target, Type Type) Value)>();
         foreach (var declared in DeclaredBy(choice.Forms, choice.Type))
@@ -187,22 +185,9 @@ internal sealed class StateWriteRoutes : IAdminRoutes
                 && Array.Find(stores, one => one.Provider == (choice.Provider ?? declared.Provider)) is { } store
             )
             {
-                // A key that no call of GetGrain produces would make a state that no grain reads.
-                foreach (
-                    var key in choice.Keys.Where(key =>
-                        kind == KeyKind.Unknown || GrainKeys.ToProgram(kind, key) is not null
-                    )
-                )
-                {
-                    var id = choice.Id
-                        ?? new(store.Provider, new StateKind(store, choice.Type, declared.Name).KeyOf(key));
-                    found.Add((id, (await ReadTargetAsync(call, id), declared.Type)));
-                }
-
-                if (found.Count == 0)
-                {
-                    return choice.Single(found);
-                }
+                var key = new StateKind(store, choice.Type, declared.Name).KeyOf(choice.Keys[0]);
+                var id = choice.Id ?? new(store.Provider, key);
+                found.Add((id, (await ReadTargetAsync(call, id), declared.Type)));
             }
         }
 
@@ -214,6 +199,7 @@ internal sealed class StateWriteRoutes : IAdminRoutes
                 $"No class of the grain type '{choice.Type}' in this silo declares such a state "
                     + "in a Raft provider, so the JSON cannot be checked against its type. Nothing was "
                     + "written. Use a silo that has the class, or restore the state from a backup."
+                    + TypedGrainType.Hint(choice.Forms, choice.Type)
             );
     }
 

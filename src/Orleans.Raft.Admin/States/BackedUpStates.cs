@@ -23,7 +23,6 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
     )
     {
         var found = new List<(StateId, (StateId, RaftStateRecord))>();
-        var hasOther = false;
         var silo = services.GetRequiredService<BackupContext>();
         source = new ReadAheadSink(source);
         var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);
@@ -42,7 +41,7 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
             var (id, record) = choice.Single(found, place);
             return StateValueView.Of(StateView.Of(id, choice.Forms), record, choice.Forms) with
             {
-                Ambiguity = hasOther ? choice.DescribeAmbiguity(place) : null,
+                Ambiguity = choice.Ambiguity,
                 Backup = new { backup.Name, backup.Time },
             };
         }
@@ -53,15 +52,11 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
 
         async Task SearchAsync(RaftBackupPart part, IAsyncEnumerable<RaftStateRecord> records)
         {
-            await foreach (var record in records.Where(choice.IsOfKind))
+            await foreach (var record in records.Where(choice.Matches))
             {
-                hasOther |= choice.OtherKeys.Contains($"{record.GrainId.Key}");
-                if (choice.Matches(record))
-                {
-                    var id = RecordKey.Create(record.GrainId, record.StateName);
-                    var own = new StateId(part.Name, id);
-                    found.Add((own, (own, _stores[part.Name].ToRecord(id, record.SerializerId, record.Payload))));
-                }
+                var id = RecordKey.Create(record.GrainId, record.StateName);
+                var own = new StateId(part.Name, id);
+                found.Add((own, (own, _stores[part.Name].ToRecord(id, record.SerializerId, record.Payload))));
             }
         }
     }

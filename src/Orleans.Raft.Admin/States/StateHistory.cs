@@ -81,6 +81,7 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
             return new
             {
                 State = StateView.Of(id, choice.Forms),
+                choice.Ambiguity,
                 Versions = versions.Take(MaxVersions),
                 HasMore = versions.Count > MaxVersions,
                 Unread = unread,

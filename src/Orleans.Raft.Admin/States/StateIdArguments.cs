@@ -4,16 +4,15 @@ using Orleans.Raft.Storage.Records;
 namespace Orleans.Raft.Admin;
 
 /// <summary>
-/// How a request names one state: by its id, or by a grain type and a key in <see cref="GrainKeys">either form</see>.
-/// A stored key that was meant as the program's names another grain, so the other reading is searched for as well.
+/// How a request names one state: by its id, or by a grain type and a <see cref="TypedKey"/>. A request that only reads
+/// searches under each reading of the key, and says which one it shows.
 /// </summary>
 internal sealed class StateIdArguments
 {
-    private readonly string? _key;
-    private readonly string? _programKey;
+    private readonly TypedKey? _typed;
     private GrainType? _grainType;
 
-    private StateIdArguments(AdminCall call, string idArgument, string nameArgument)
+    private StateIdArguments(AdminCall call, string? command, string idArgument, string nameArgument)
     {
         Forms = new GrainKeys(call.Silo.Services);
         if (call.Optional(idArgument) is { } text)
@@ -23,27 +22,17 @@ internal sealed class StateIdArguments
                 ? ($"{grain.Type}", name, Id.Provider)
                 : throw new AdminException(400, "This is not the id of a state. Take it from a listing.");
             Keys = [$"{grain.Key}"];
-            return;
+        }
+        else
+        {
+            Type = call.Required("type");
+            Name = call.Optional(nameArgument);
+            Provider = call.Optional("provider");
+            _typed = TypedKey.Of(Type, call.OptionalText);
+            Keys = command is null ? _typed.ReadAll(Forms) : [_typed.ReadOne(Forms, command)];
         }
 
-        Type = call.Required("type");
-        Name = call.Optional(nameArgument);
-        Provider = call.Optional("provider");
-        _programKey = call.Optional("programKey");
-        _key = _programKey is null ? call.Required("key") : call.Optional("key");
-        var readings = GrainKeys.ToStored(Forms.KindOf(Type), _key ?? _programKey!);
-        (Keys, OtherKeys) = (_key, _programKey) switch
-        {
-            ({ } stored, null) => (new[] { stored }, readings.Except([stored]).ToArray()),
-            (null, _) when readings.Length > 0 => (readings, []),
-            (null, _) => throw new AdminException(
-                400,
-                $"The grains of the type '{Type}' have "
-                    + (Forms.KindOf(Type) == KeyKind.Guid ? "GUID keys" : "integer keys, such as 42")
-                    + $", and '{_programKey}' is not one. The extension of a compound key follows a plus sign."
-            ),
-            _ => throw new AdminException(400, "Give either 'key' or 'programKey'."),
-        };
+        Array.ForEach(Keys, key => call.NameState(Type, key));
     }
 
     public GrainKeys Forms { get; }
@@ -57,70 +46,84 @@ internal sealed class StateIdArguments
 
     public string? Provider { get; }
 
-    /// <summary>The stored keys that are meant. There are several only if the kind of key is unknown.</summary>
+    /// <summary>The readings of the key, with the likelier one first.</summary>
     public string[] Keys { get; }
 
-    /// <summary>What a stored key would mean as the program's key.</summary>
-    public string[] OtherKeys { get; } = [];
+    /// <summary>After <see cref="Single"/>: a warning if the state may not be the one that was meant.</summary>
+    public string? Ambiguity { get; private set; }
 
+    /// <summary>Those of a read. With the argument <c>before</c>, its caller will clear or restore the state.</summary>
     /// <exception cref="AdminException">The arguments are missing or invalid.</exception>
-    public static StateIdArguments Of(AdminCall call, string idArgument = "id", string nameArgument = "name")
+    public static StateIdArguments ToRead(AdminCall call, string idArgument = "id", string nameArgument = "name")
     {
-        var arguments = new StateIdArguments(call, idArgument, nameArgument);
-        Array.ForEach(arguments.Keys, key => call.NameState(arguments.Type, key));
-        return arguments;
+        var command = call.Optional("before") switch
+        {
+            null => null,
+            "clear" => "state clear",
+            "restore" => "state restore",
+            _ => throw new AdminException(400, "The argument 'before' must be clear or restore."),
+        };
+        return new(call, command, idArgument, nameArgument);
     }
 
-    /// <summary>Whether a record of a backup is of the grain type and has the name, whatever its key is.</summary>
-    public bool IsOfKind(RaftStateRecord record) =>
-        record.GrainId.Type == (_grainType ??= GrainType.Create(Type))
-        && (Name ?? record.StateName) == record.StateName;
+    /// <summary>Those of a change, which the tool makes with a command. They have one key.</summary>
+    /// <exception cref="AdminException">The arguments are missing, invalid or ambiguous.</exception>
+    public static StateIdArguments ToChange(AdminCall call, string command) => new(call, command, "id", "name");
 
     /// <summary>Whether a record of a backup is a state that is meant.</summary>
-    public bool Matches(RaftStateRecord record) =>
-        IsOfKind(record)
-        && (
-            Id?.Key.AsSpan().SequenceEqual(RecordKey.Create(record.GrainId, record.StateName))
-            ?? Keys.Contains($"{record.GrainId.Key}")
-        );
+    public bool Matches(RaftStateRecord record)
+    {
+        _grainType ??= GrainType.Create(Type);
+        if (record.GrainId.Type != _grainType || (Name is not null && Name != record.StateName))
+        {
+            return false;
+        }
+
+        return Id is null
+            ? Keys.Contains($"{record.GrainId.Key}")
+            : Id.Key.AsSpan().SequenceEqual(RecordKey.Create(record.GrainId, record.StateName));
+    }
 
     /// <summary>The one state among those that were found.</summary>
     /// <param name="found">The states under <see cref="Keys"/>.</param>
     /// <param name="place">Where they were searched for, such as " in the backup 'x'"; empty for the cluster.</param>
-    /// <exception cref="AdminException">There is none, or there are several.</exception>
+    /// <exception cref="AdminException">There is none, or the grain has several.</exception>
     public T Single<T>(IReadOnlyList<(StateId Id, T Value)> found, string place = "")
     {
-        var views = found.Select(one => StateView.Of(one.Id, Forms)).ToArray();
-        return found switch
+        var byKey = found.ToLookup(one => StateView.Of(one.Id, Forms).Key);
+        var key = Array.Find(Keys, byKey.Contains) ?? throw new AdminException(404, DescribeMissing(place));
+        if (byKey[key].Count() > 1)
         {
-            [var only] => only.Value,
-            [] => throw new AdminException(404, DescribeMissing(place)),
-            _ when views.DistinctBy(view => view.Key).Count() > 1 => throw new AdminException(
-                409,
-                $"This silo does not know the kind of key of '{Type}', and several grains match{place}. Give the stored "
-                    + $"key of one: {string.Join(", ", views.Select(view => view.Key).Distinct())}."
-            ),
-            _ => throw new AdminException(
+            var views = byKey[key].Select(one => StateView.Of(one.Id, Forms));
+            throw new AdminException(
                 409,
                 "The grain has several states. Give the name or the provider of one: "
                     + $"{string.Join(", ", views.Select(view => $"'{view.Name}' in the provider '{view.Provider}'"))}."
-            ),
-        };
+            );
+        }
+
+        var other = Array.Find(Keys, one => one != key && (one == Keys[0] || byKey.Contains(one)));
+        if (other is not null)
+        {
+            var remark = byKey.Contains(other)
+                ? $"has a state{place} too. For that one, write {_typed!.OptionFor(Forms, other)}"
+                : $"has no such state{place}";
+            Ambiguity =
+                $"The key has two readings. This is {Forms.Describe(Type, key)}. {Forms.Describe(Type, other)} {remark}.";
+        }
+
+        return byKey[key].Single().Value;
     }
 
-    /// <summary>The warning for a key whose other reading also has a state.</summary>
-    public string DescribeAmbiguity(string place = "") =>
-        $"The key {_key} has two readings. This is {Forms.Describe(Type, _key!)}. The grain that the program calls {_key} "
-        + $"is {Type}/{OtherKeys[0]}, and has a state{place} too. For that one, write --program-key {_key}.";
+    private string DescribeMissing(string place)
+    {
+        if (Id is not null)
+        {
+            return $"The state does not exist{place}, or has been cleared.";
+        }
 
-    private string DescribeMissing(string place) =>
-        Id is not null
-            ? $"The state does not exist{place}, or has been cleared."
-            : $"The grain {Forms.Describe(Type, Keys[^1])} has no such state{place}."
-                + (
-                    OtherKeys is [var other, ..]
-                        ? $" In the form that Orleans stores, the program's key {_key} is {other}. For that grain, write "
-                            + $"--program-key {_key}."
-                        : ""
-                );
+        var others = string.Concat(Keys.Skip(1).Select(key => $", nor has {Forms.Describe(Type, key)}"));
+        return $"The grain {Forms.Describe(Type, Keys[0])} has no such state{place}{others}."
+            + TypedGrainType.Hint(Forms, Type);
+    }
 }

@@ -79,37 +79,36 @@ internal sealed class StateLines(
         }
     }
 
+    private static string? KeyOf(JsonObject fields, string name) =>
+        fields[name]?.GetValueKind() switch
+        {
+            null => null,
+            JsonValueKind.String or JsonValueKind.Number => $"{fields[name]}",
+            _ => throw Wrong(
+                $"The '{name}' must be a text or a number. A compound key is one text, such as \"42+eu\"."
+            ),
+        };
+
     private GrainId GrainOf(JsonObject fields)
     {
         var type = fields["type"]?.ToString() is { Length: > 0 } given ? given : throw Wrong("The line has no 'type'.");
-        var kind = _keys.KindOf(type);
-        var key = fields["key"]?.ToString();
+        var typed = TypedKey.Of(type, name => KeyOf(fields, name));
 
-        // Only the id has a key that is no text.
-        if (key?.Contains('\uFFFD', StringComparison.Ordinal) is true && fields["id"] is { } id)
-        {
-            return RecordKey.TryParse(StateId.Parse($"{id}").Key, out var exact, out _)
-                ? exact
-                : throw Wrong("The line's 'id' is not that of a state.");
-        }
-
-        if (key is null)
-        {
-            var written = fields["programKey"]?.ToString() ?? throw Wrong("The line has no 'key' or 'programKey'.");
-            key = GrainKeys.ToStored(kind, written) is [var only]
-                ? only
-                : throw Wrong($"'{written}' is not known to be a key of the grain type '{type}'.");
-        }
-        else if (
-            kind is not KeyKind.Unknown
-            && (fields["key"]!.GetValueKind() is not JsonValueKind.String || GrainKeys.ToProgram(kind, key) is null)
+        // The id of an unchanged line of an export names its grain exactly, also if the key is no text.
+        if (
+            fields["id"] is { } id
+            && StateId.TryParse($"{id}") is { } stateId
+            && RecordKey.TryParse(stateId.Key, out var exact, out _)
         )
         {
-            // The stored 42 is the program's 66.
-            throw Wrong($"The 'key' {key} is not in the stored form of '{type}'. Give it as 'programKey'.");
+            var stored = $"{exact.Key}";
+            if (typed == new TypedKey($"{exact.Type}", stored, _keys.ProgramKeyOf(type, stored), StoredKey: null))
+            {
+                return exact;
+            }
         }
 
-        return GrainId.Create(type, key);
+        return GrainId.Create(type, typed.ReadOne(_keys, command: null));
     }
 
     private (string Provider, ImportedClass? Class) FindState(JsonObject fields, string type)
@@ -129,7 +128,7 @@ internal sealed class StateLines(
         {
             throw Wrong(
                 all is []
-                    ? $"No class of the grain type '{type}' in this silo shows a state. Check the 'type'."
+                    ? $"No class of the grain type '{type}' in this silo shows a state.{TypedGrainType.Hint(_keys, type)}"
                     : $"Give the 'name' and 'provider' of one state of '{type}': "
                         + $"{string.Join(", ", all.Select(static one => $"'{one.StateName}' in '{one.Provider}'"))}."
             );

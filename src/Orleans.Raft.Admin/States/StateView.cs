@@ -11,9 +11,12 @@ namespace Orleans.Raft.Admin;
 internal sealed record StateId(string Provider, byte[] Key)
 {
     public static StateId Parse(string text) =>
+        TryParse(text) ?? throw new AdminException(400, "This is not the id of a state. Take it from a listing.");
+
+    public static StateId? TryParse(string text) =>
         text.Split('.') is [var provider, var key] && Base64Url.IsValid(provider) && Base64Url.IsValid(key)
             ? new(Encoding.UTF8.GetString(Base64Url.DecodeFromChars(provider)), Base64Url.DecodeFromChars(key))
-            : throw new AdminException(400, "This is not the id of a state. Take it from a listing.");
+            : null;
 
     public override string ToString() =>
         $"{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(Provider))}.{Base64Url.EncodeToString(Key)}";

@@ -14,12 +14,9 @@ internal sealed class EraseCommand : IRemoteCommand
         "The grain type, as 'state types' lists it.",
         isOptional: true
     );
-    private readonly Argument<string> _key = Word(
-        "key",
-        "The grain's key, as 'state list' shows it.",
-        isOptional: true
-    );
+    private readonly Argument<string> _key = Word("key", StateCommand.KeyHelp, isOptional: true);
     private readonly Option<string> _programKey = StateCommand.ProgramKeyOption();
+    private readonly Option<string> _storedKey = StateCommand.StoredKeyOption();
     private readonly Option<string> _prefix = Text(
         "--prefix",
         "Instead of one grain: all whose stored key starts with this text."
@@ -36,7 +33,7 @@ internal sealed class EraseCommand : IRemoteCommand
         commands.Make(
             "erase",
             "Erases one grain, or all with a key prefix, from the cluster and from the silos' files.",
-            [_type, _key, _programKey, _prefix, _streams, _dryRun, commands.Yes, commands.NoWait],
+            [_type, _key, _programKey, _storedKey, _prefix, _streams, _dryRun, commands.Yes, commands.NoWait],
             RunAsync
         );
 
@@ -55,7 +52,7 @@ internal sealed class EraseCommand : IRemoteCommand
 
     private async Task<int> RunAsync(Session session)
     {
-        var hasKey = (session.Get(_key) ?? session.Get(_programKey)) is not null;
+        var hasKey = (session.Get(_key) ?? session.Get(_programKey) ?? session.Get(_storedKey)) is not null;
         if (
             session.Get(_prefix) is null
                 ? session.Get(_type) is null || !hasKey
@@ -70,6 +67,7 @@ internal sealed class EraseCommand : IRemoteCommand
             ("type", session.Get(_type)),
             ("key", session.Get(_key)),
             ("programKey", session.Get(_programKey)),
+            ("storedKey", session.Get(_storedKey)),
             ("prefix", session.Get(_prefix)),
             ("streams", string.Join('\n', session.Get(_streams) ?? [])),
         ];

@@ -142,8 +142,8 @@ internal sealed class IndexCommand : IRemoteCommand
                     (string, Func<JsonNode, object>) (column, at) =>
                         (Terminal.Printable(column.Text("name")), entry => CellOf(entry["values"]![at]))
                 ),
-            ("key", entry => entry["state"]!.Text("key")),
-            ("program key", entry => entry["state"]!.ProgramKey()),
+            ("key", entry => entry["state"]!.ProgramKey()),
+            ("stored key", entry => entry["state"]!.StoredKey()),
         ];
         return await session.ListAsync(
             "indexes/entries",

@@ -36,11 +36,11 @@ internal sealed class JournalCommand : IRemoteCommand
                 session.Rows(
                     journals,
                     "No journal matches. Only those of AddRaftJournalStorage are listed.",
+                    ("key", journal => journal.ProgramKey()),
                     ("id", journal => journal.Text("id")),
                     ("bytes", journal => journal.Text("bytes")),
                     ("appends", journal => journal.Text("appends")),
-                    ("format", journal => journal.Text("format")),
-                    ("program key", journal => journal.ProgramKey())
+                    ("format", journal => journal.Text("format"))
                 ),
             ("storage", session.Get(_storage)),
             ("prefix", session.Get(_prefix)),

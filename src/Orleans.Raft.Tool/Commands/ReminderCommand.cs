@@ -29,11 +29,11 @@ internal sealed class ReminderCommand : IRemoteCommand
                     reminders,
                     "No reminder matches. Only those of UseRaftReminderService are listed.",
                     ("type", reminder => reminder.Text("type")),
-                    ("key", reminder => reminder.Text("key")),
+                    ("key", reminder => reminder.ProgramKey()),
                     ("reminder", reminder => reminder.Text("name")),
                     ("period", reminder => reminder.Text("period")),
                     ("next due", reminder => reminder.Time("nextDue")),
-                    ("program key", reminder => reminder.ProgramKey()),
+                    ("stored key", reminder => reminder.StoredKey()),
                     ("orphaned", reminder => reminder.Is("isOrphaned") ? "yes" : "-")
                 ),
             ("type", session.Get(_type)),

@@ -9,6 +9,8 @@ namespace Orleans.Raft.Tool;
 /// <summary><c>orleans-raft state</c>: grain states, without activating their grains.</summary>
 internal sealed class StateCommand : IRemoteCommand
 {
+    public const string KeyHelp = "The grain's key. To change a grain with an integer key, use --program-key.";
+
     private const string SerializerId = "serializerId";
 
     private readonly Argument<string> _type = Word(
@@ -18,17 +20,14 @@ internal sealed class StateCommand : IRemoteCommand
     );
     private readonly Argument<string> _rewritten = Word("type", "The grain type, as 'state types' lists it.");
     private readonly Argument<string> _change = Word("change", "As the error names it, such as Shop.Line.Note@5f03a1.");
-    private readonly Argument<string> _key = Word(
-        "key",
-        "The grain's key, as 'state list' shows it: an integer is hexadecimal. See --program-key.",
-        isOptional: true
-    );
+    private readonly Argument<string> _key = Word("key", KeyHelp, isOptional: true);
     private readonly Option<string> _id = Text("--id", "Instead of type and key: the id from 'state list --json'.");
     private readonly Option<string> _provider = Text("--provider", "The storage provider. Default: all.");
     private readonly Option<string> _name = Text("--name", "The state's name, as in [PersistentState]. Default: any.");
     private readonly Option<string> _prefix = PrefixOption();
     private readonly Option<ushort> _limit = LimitOption();
     private readonly Option<string> _programKey = ProgramKeyOption();
+    private readonly Option<string> _storedKey = StoredKeyOption();
     private readonly Option<string> _from = Text(
         "--from",
         "A backup or increment: its name on the silos, or the path or URL of its folder, such as ./backups/NAME or "
@@ -56,6 +55,9 @@ internal sealed class StateCommand : IRemoteCommand
     public static Option<string> ProgramKeyOption() =>
         Text("--program-key", "The grain's key as the program writes it: 42, a GUID, or 42+text for a compound key.");
 
+    public static Option<string> StoredKeyOption() =>
+        Text("--stored-key", "The grain's key as Orleans stores it: 2A for 42, or a GUID without hyphens.");
+
     public static Option<ushort> LimitOption() =>
         new("--limit") { Description = "The most rows to print; 0 for all.", DefaultValueFactory = _ => 100 };
 
@@ -73,7 +75,7 @@ internal sealed class StateCommand : IRemoteCommand
 
     public Command Create(RemoteCommands commands)
     {
-        Symbol[] one = [_type, _key, _programKey, _name, _provider, _id];
+        Symbol[] one = [_type, _key, _programKey, _storedKey, _name, _provider, _id];
         Symbol[] many = [_type, _prefix, _programKey, _name, _provider];
         return new("state", "Lists, shows, exports, imports, writes, restores and clears grain states.")
         {
@@ -164,7 +166,7 @@ internal sealed class StateCommand : IRemoteCommand
         (string Name, string? Value)[] arguments
     )
     {
-        var plan = Warn(session, await session.Client.PostAsync(route, body, [.. arguments, ("dryRun", "true")]));
+        var plan = await session.Client.PostAsync(route, body, [.. arguments, ("dryRun", "true")]);
         var state = plan["state"]!;
         await session.ConfirmAsync(
             plan.Is("exists")
@@ -205,11 +207,11 @@ internal sealed class StateCommand : IRemoteCommand
                     states,
                     "No state matches. 'orleans-raft state types' lists the grain types.",
                     ("type", state => state.Text("type")),
-                    ("key", state => state.Text("key")),
+                    ("key", state => state.ProgramKey()),
                     ("state", state => state.Text("name")),
                     ("group", state => state.Text("group")),
                     ("bytes", state => NumericText.Of(state.Number("bytes"))),
-                    ("program key", state => state.ProgramKey())
+                    ("stored key", state => state.StoredKey())
                 ),
             [.. Filters(session), ("prefix", session.Get(_prefix))]
         );
@@ -232,17 +234,29 @@ internal sealed class StateCommand : IRemoteCommand
             ("programKey", session.Get(_programKey)),
         ];
 
-    private (string, string?)[] Choice(Session session, string id = "id", string name = "name") =>
-        new[] { session.Get(_key), session.Get(_programKey), session.Get(_id) }.Count(one => one is not null) != 1
-        || (session.Get(_type) ?? session.Get(_id)) is null
-            ? throw new CommandException(
+    private (string, string?)[] Choice(Session session, string id = "id", string name = "name")
+    {
+        string?[] keys = [session.Get(_key), session.Get(_programKey), session.Get(_storedKey), session.Get(_id)];
+        if (keys.Count(one => one is not null) != 1 || (session.Get(_type) ?? session.Get(_id)) is null)
+        {
+            throw new CommandException(
                 ExitCode.Misused,
-                "give a grain type and a key, or a grain type and --program-key, or else --id."
-            )
-            : [.. Filters(session, name), ("key", session.Get(_key)), (id, session.Get(_id))];
+                "give a grain type and a key, or a grain type and --program-key or --stored-key, or else --id."
+            );
+        }
 
-    private async Task<JsonNode> FindAsync(Session session) =>
-        Warn(session, await session.Client.GetAsync("state", Choice(session)));
+        return
+        [
+            .. Filters(session, name),
+            ("key", session.Get(_key)),
+            ("storedKey", session.Get(_storedKey)),
+            (id, session.Get(_id)),
+        ];
+    }
+
+    // Before a change, the silo refuses a key that has two readings.
+    private async Task<JsonNode> FindAsync(Session session, string? before = null) =>
+        Warn(session, await session.Client.GetAsync("state", [.. Choice(session), ("before", before)]));
 
     private async Task<ChosenBackup> ChooseBackupAsync(Session session)
     {
@@ -270,13 +284,13 @@ internal sealed class StateCommand : IRemoteCommand
             );
     }
 
-    private async Task<JsonNode> FindInBackupAsync(Session session)
+    private async Task<JsonNode> FindInBackupAsync(Session session, string? before = null)
     {
         var state = Choice(session, "stateId", "stateName");
         var backup = await ChooseBackupAsync(session);
         var job = await session.Client.PostAsync(
             $"{backup.Route}/state",
-            [.. state, ("id", backup.Id), ("transfer", backup.Sink is null ? null : "true")]
+            [.. state, ("before", before), ("id", backup.Id), ("transfer", backup.Sink is null ? null : "true")]
         );
         await (
             backup.Sink is { } sink
@@ -302,6 +316,7 @@ internal sealed class StateCommand : IRemoteCommand
         await new JobMonitor(session, job) { IsStep = true }.RunAsync(showResult: null);
         return session.Show(await session.Client.PostAsync($"jobs/{job.Text("id")}/state"), found =>
         {
+            Warn(session, found);
             session.Note($"State {NameOf(found["state"]!)}, with the first restore point that has each version:");
             session.Rows(
                 found.Items("versions"),
@@ -322,7 +337,7 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<int> RestoreAsync(Session session)
     {
-        var found = await FindInBackupAsync(session);
+        var found = await FindInBackupAsync(session, before: "restore");
         var backup = found["backup"]!;
         return await WriteAsync(
             session,
@@ -363,6 +378,7 @@ internal sealed class StateCommand : IRemoteCommand
     {
         var count = 0L;
         var withoutJson = 0L;
+        var prefixToNote = session.Get(_prefix);
         var path = session.Get(_to);
         await (path is null ? WriteLinesAsync(session.Terminal.Output) : OutputFile.WriteAsync(path, async file =>
                 {
@@ -391,6 +407,11 @@ internal sealed class StateCommand : IRemoteCommand
                 var states = page.Items("states");
                 await lines.WriteAsync(string.Concat(states.Select(static found => $"{LineOf(found).PrintLine()}\n")));
                 session.Terminal.HasResult |= path is null && states.Length > 0;
+                if (session.NotePrefix(prefixToNote, states.Select(static found => found["state"]!)))
+                {
+                    prefixToNote = null;
+                }
+
                 count += states.Length;
                 withoutJson += states.Count(static found => found["note"] is not null);
             }
@@ -421,7 +442,7 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<int> ClearAsync(Session session)
     {
-        var state = (await FindAsync(session))["state"]!;
+        var state = (await FindAsync(session, before: "clear"))["state"]!;
         await session.ConfirmAsync(
             $"The state {Describe(state)} will be deleted on all replicas. Only a backup can bring it back, with "
                 + "'orleans-raft state restore'.",

@@ -43,7 +43,7 @@ internal sealed class StateImportCommand
         );
 
     private static string Describe(JsonNode row) =>
-        $"Line {row["line"]}{(row["type"] is null ? "" : $", {row["type"]}/{row["key"]}")}: "
+        $"Line {row["line"]}{(row["grain"] is null ? "" : $", {row["grain"]}")}: "
         + row.Text("reason") switch
         {
             "kept" => "skipped, because the state exists.",

@@ -10,8 +10,8 @@ internal sealed class UsageCommand : IRemoteCommand
     [
         ("provider", row => row["state"]!.Text("provider")),
         ("type", row => row["state"]!.Text("type")),
-        ("key", row => row["state"]!.Text("key", "(hidden)")),
-        ("program key", row => row["state"]!.ProgramKey()),
+        ("key", row => row["state"]!.ProgramKey("(hidden)")),
+        ("stored key", row => row["state"]!.StoredKey()),
         ("name", row => row["state"]!.Text("name")),
     ];
 

@@ -40,11 +40,22 @@ internal static class JsonFields
             ? time.UtcDateTime.ToString("s", CultureInfo.InvariantCulture) + "Z"
             : "-";
 
-    /// <summary>A grain's key as the program wrote it, with a question mark if the silo can only guess.</summary>
-    public static string ProgramKey(this JsonNode node) =>
-        node["programKey"] is not { } key ? "-"
-        : node.Text("keyKind") == "unknown" ? $"{key}?"
-        : $"{key}";
+    /// <summary>A grain's key as the program wrote it. A guess of the silo follows the stored key.</summary>
+    public static string ProgramKey(this JsonNode node, string ifNone = "-")
+    {
+        var stored = node["key"]?.ToString();
+        var written = node["programKey"]?.ToString();
+        if (written is null || written == stored)
+        {
+            return stored ?? ifNone;
+        }
+
+        return node.Text("keyKind") is "unknown" ? $"{stored} ({written}?)".TrimStart() : written;
+    }
+
+    /// <summary>A grain's stored key, if that is not the program's.</summary>
+    public static string StoredKey(this JsonNode node) =>
+        node["key"] is { } stored && $"{stored}" != node.ProgramKey() ? $"{stored}" : "-";
 
     /// <summary>JSON on one line, in which control and format characters are escaped.</summary>
     public static string PrintLine(this JsonNode node) => Terminal.Printable(node.ToJsonString(Compact));

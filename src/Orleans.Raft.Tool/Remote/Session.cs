@@ -148,11 +148,27 @@ internal sealed class Session(
         } while (next is not null && (limit == 0 || items.Count < limit));
 
         Show(new JsonObject { [name] = new JsonArray([.. items]), ["next"] = next }, _ => asText([.. items]));
+        NotePrefix(arguments.FirstOrDefault(static one => one.Item1 == "prefix").Item2, items);
         if (next is not null)
         {
             Note($"There are more than these {items.Count}. To see all, add --limit 0.");
         }
 
         return ExitCode.Done;
+    }
+
+    /// <summary>Says so, and returns true, if a prefix has matched an integer key among some rows.</summary>
+    public bool NotePrefix(string? prefix, IEnumerable<JsonNode> rows)
+    {
+        if (
+            string.IsNullOrEmpty(prefix)
+            || rows.FirstOrDefault(static row => row.Text("keyKind") is "integer") is not { } first
+        )
+        {
+            return false;
+        }
+
+        Note($"The prefix matches integer keys by their hexadecimal digits, and so the key {first.ProgramKey()}.");
+        return true;
     }
 }

@@ -97,7 +97,7 @@ public sealed partial class ConsoleTests
     {
         await OpenAsync(browser, "states?programKey=42", "2A");
         await browser.PressAsync("a.key", Enter);
-        await WaitAsync(browser, "main", "till/2A (key 42 in the program)");
+        await WaitAsync(browser, "main", "till/42 (stored as 2A)");
         await WaitAsync(browser, "pre", $"{long.MaxValue}");
 
         await OpenAsync(browser, "states", Markup);

@@ -118,7 +118,7 @@ public sealed class OperatorTests
 
         var basket = (await scene.RunAsync(["state", "get", "basket", Odd])).Json;
         Assert.Equal(("tea", "till/2A", 1), ($"{basket["Items"]![0]}", basket.Text("Till"), basket.Number("_changes")));
-        await scene.ExpectAsync("state get till 42", 1, "42 is 2A");
+        await scene.ExpectAsync("state get till 43", 1, "nor has till/67 (stored as 43)");
         await scene.ExpectAsync("state get till 2A", 0, $"{long.MaxValue}");
         await scene.ExpectAsync($"state get till 2A --token {AdminScene.ViewToken}", 3, "right to read states");
         await scene.ExpectAsync("status --token a-token-that-is-wrong", 3, "needs a valid token");

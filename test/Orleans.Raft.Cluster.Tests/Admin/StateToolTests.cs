@@ -45,13 +45,15 @@ public sealed class StateToolTests : IDisposable
 
     private static async Task FindByEitherKeyAsync(AdminScene scene)
     {
-        var stored = await scene.ExpectAsync("state get till 42", 0, "till/42 (key 66 in the program)");
-        Assert.Equal("1066", stored.Output.Trim());
-        Assert.Contains("write --program-key 42", stored.Errors, StringComparison.Ordinal);
+        var typed = await scene.ExpectAsync("state get till 42", 0, "This is till/42 (stored as 2A)");
+        Assert.Equal("1042", typed.Output.Trim());
+        Assert.Contains("write --stored-key 42", typed.Errors, StringComparison.Ordinal);
+        Assert.Equal("1066", (await scene.ExpectAsync("state get till --stored-key 42")).Output.Trim());
+        Assert.Equal("1672", (await scene.ExpectAsync("state get till 2A0")).Output.Trim());
         Assert.Equal("1042", (await scene.ExpectAsync("state get till --program-key 42")).Output.Trim());
         Assert.Equal("999", (await scene.ExpectAsync("state get till --program-key -1")).Output.Trim());
         await scene.ExpectAsync("state get till --program-key 2A", 1, "have integer keys");
-        await scene.ExpectAsync("state clear till 42", 1, "two readings", input: "no\n");
+        await RefuseMistakenNamesAsync(scene);
         var listed = Assert.Single(
             (await scene.ExpectAsync("state list --program-key 42 --json")).Json.Items("states")
         );
@@ -66,8 +68,61 @@ public sealed class StateToolTests : IDisposable
             Period = TimeSpan.FromHours(2),
         };
         await scene.Silos[0].GetRequiredService<IReminderTable>().UpsertRow(reminder);
-        await scene.ExpectAsync("reminder list --program-key 42", 0, "2100-01-01T00:00:00Z  42");
+        await scene.ExpectAsync("reminder list --program-key 42", 0, "2100-01-01T00:00:00Z  2A");
         await scene.ExpectAsync("reminder list --program-key 66", 0, "No reminder matches");
+    }
+
+    private static async Task RefuseMistakenNamesAsync(AdminScene scene)
+    {
+        var before = (await scene.ExpectAsync("state export")).Output;
+        (string Command, string Options)[] changes =
+        [
+            ("state clear", ""),
+            ("state put", "--etag none"),
+            ("state restore", "--from any"),
+            ("erase", ""),
+        ];
+        foreach (var (command, options) in changes)
+        {
+            var refused = await scene.ExpectAsync($"{command} till 42 --yes {options}".Trim(), 1, "two readings", "7");
+            Assert.Contains(
+                $"For till/42 (stored as 2A), run 'orleans-raft {command} till --program-key 42'",
+                refused.Errors,
+                StringComparison.Ordinal
+            );
+            Assert.Contains(
+                $"For till/66 (stored as 42), run 'orleans-raft {command} till --stored-key 42'",
+                refused.Errors,
+                StringComparison.Ordinal
+            );
+        }
+
+        await scene.ExpectAsync("erase till --program-key 42 --dry-run", 0, "till/42 (stored as 2A). It finds 1 state");
+        await scene.ExpectAsync("erase till --stored-key 42 --dry-run", 0, "till/66 (stored as 42). It finds 1 state");
+        await scene.ExpectAsync("erase till 42+eu --yes", 1, "have integer keys, such as 42,");
+        await scene.ExpectAsync("erase till alice --yes", 1, "have integer keys");
+        foreach (var command in (string[])["erase BasketGrain kim --yes", "state get Shop.IBasketGrain kim"])
+        {
+            await scene.ExpectAsync(command, 1, "Did you mean the grain type 'basket'?");
+        }
+
+        foreach (var command in (string[])["erase --dry-run", "state list", "state export"])
+        {
+            await scene.ExpectAsync($"{command} --prefix 4", 0, "integer keys by their hexadecimal digits");
+        }
+
+        const string Lines = """
+            {"type":"till","key":"50","value":8}
+            {"type":"till","key":"1F4","programKey":"501","value":8}
+            {"type":"basket","key":{"id":1},"value":{}}
+            {"type":"BasketGrain","key":"kim","value":{}}
+            """;
+        var import = await scene.ExpectAsync("state import -", 1, "4 read, 0 written, 4 refused", Lines);
+        Assert.All(
+            ["\"programKey\":\"50\"", "\"storedKey\":\"50\"", "different grains", "text or a number", "type 'basket'?"],
+            (string reason) => Assert.Contains(reason, import.Errors, StringComparison.Ordinal)
+        );
+        Assert.Equal(before, (await scene.ExpectAsync("state export")).Output);
     }
 
     private async Task RestoreAsync(AdminScene scene, string through)
@@ -94,13 +149,13 @@ public sealed class StateToolTests : IDisposable
         Assert.Equal(1, await basket.CountAsync());
         Assert.Equal(others, (await scene.ExpectAsync("state export till")).Output);
         var old = (await scene.ExpectAsync($"state get till 42 {local} --json")).Json;
-        Assert.Equal((1066, true), (old.Number("value"), old["ambiguity"] is not null));
+        Assert.Equal((1042, true), (old.Number("value"), old["ambiguity"] is not null));
         await RefuseOtherTypeAsync(scene, old);
-        await scene.ExpectAsync($"state get till 672 {local}", 1, "--program-key 672");
+        await scene.ExpectAsync($"state get till --stored-key 672 {local}", 1, "till/1650 (stored as 672)");
         await scene.ExpectAsync($"state get till --program-key 672 {local}", 0, "1672");
         await scene.ExpectAsync("state get till 42 --from nothing", 1, "No running silo has a backup");
         await File.AppendAllTextAsync(PathOf("laptop/before/2-shop.bak"), "?");
-        await scene.ExpectAsync($"state restore till 42 {local} --yes", 1, "damaged");
+        await scene.ExpectAsync($"state restore till 2A {local} --yes", 1, "damaged");
     }
 
     // As if the basket's state had been a number when the backup was taken.
@@ -139,8 +194,8 @@ public sealed class StateToolTests : IDisposable
         Assert.Equal(2, await scene.Grains.GetGrain<IBasketGrain>(Customer).CountAsync());
 
         await scene.ExpectAsync("state put till --program-key 10 --etag 1 --yes", 1, "the ETag 'none'", input: "7");
-        await scene.ExpectAsync("state put till --program-key 10 --etag none --yes", 0, "till/A (key 10", input: "7");
-        await scene.ExpectAsync("state put till 0a --etag none --yes", 1, "has no such state", input: "7");
+        await scene.ExpectAsync("state put till --program-key 10 --etag none --yes", 0, "till/10 (stored", input: "7");
+        await scene.ExpectAsync("state put till 0a --etag none --yes", 1, "have integer keys", input: "7");
         await scene.ExpectAsync("state put nothing 1 --etag none --yes", 1, "cannot be checked", input: "7");
         await scene.ExpectAsync($"state put till B --etag none --yes --token {AdminScene.ViewToken}", 3, input: "7");
     }
@@ -176,6 +231,7 @@ public sealed class StateToolTests : IDisposable
         {
             var copy = JsonNode.Parse(exported)!;
             copy["key"] = $"copy-{form}";
+            copy.AsObject().Remove("programKey");
             string[] lines = [copy.PrintLine(), $$"""{"type":"till","programKey":{{5000 + form}},"value":7}"""];
             await File.WriteAllTextAsync(PathOf("new.jsonl"), string.Join(end, lines), encoding);
             await scene.ExpectAsync(
@@ -202,7 +258,14 @@ public sealed class StateToolTests : IDisposable
             """;
         var run = await scene.ExpectAsync("state import -", 1, "7 read, 1 written, 1 cleared, 5 refused", Mixed);
         Assert.Equal(
-            ["Line 1, till/1388", "Line 3, till/1770", "Line 4", "Line 5, basket/b", "Line 6, basket/c", "Line 7"],
+            [
+                "Line 1, till/5000 (stored as 1388)",
+                "Line 3, till/6000 (stored as 1770)",
+                "Line 4",
+                "Line 5, basket/b",
+                "Line 6, basket/c",
+                "Line 7",
+            ],
             run.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(':')[0])
         );
         Assert.Equal(1, await scene.Grains.GetGrain<IBasketGrain>("d").CountAsync());

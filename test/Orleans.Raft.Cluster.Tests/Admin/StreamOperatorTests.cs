@@ -74,7 +74,7 @@ public sealed class StreamOperatorTests(StreamOperatorTests.Scene fixture) : ICl
     {
         const string Stream = "--namespace old --key tills";
         await SubscribeAsync("tills", Admin.Grains.GetGrain<ITillGrain>(66).GetGrainId());
-        await Admin.ExpectAsync($"stream subscriptions {Stream}", 0, "till/42 (key 66 in the program)");
+        await Admin.ExpectAsync($"stream subscriptions {Stream}", 0, "till/66 (stored as 42)");
         var listed = (await Admin.ExpectAsync($"stream subscriptions {Stream} --json"))
             .Json.Items("subscriptions")
             .Single();

@@ -50,6 +50,9 @@ public sealed partial class RemedyTests
         "PortsView.cs",
         // The refusal of a start.
         "PortKeys.cs",
+        // The refusals of what a person has typed.
+        "TypedGrainType.cs",
+        "TypedKey.cs",
         // Advice that is no part of the verdict.
         "Checklist.cs",
         // Exceptions for grains.

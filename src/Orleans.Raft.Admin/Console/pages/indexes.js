@@ -114,7 +114,7 @@ const renderOne = ({ index, entries, next, total, problem }, view) => [
     h('div.padded', { role: 'status' }, problem && h('p.notice.bad', visible(problem)), total != null && h('p.soft', `${number(total)} in all`)),
     entries && (entries.length === 0 ? empty('No state matches.') : table(entries, entry => JSON.stringify([entry.state.id, entry.values]), [
       ...index.columns.map((column, at) => ({ title: visible(column.name), cell: ({ values }) => values[at] === null ? h('i.soft', 'null') : h('div.key', visible(values[at])) })),
-      { title: 'Key', cell: ({ state }) => h('a.key', { href: href('states', { id: state.id }) }, programKey(state) || visible(state.key) || '(empty)') },
+      { title: 'Key', cell: ({ state }) => h('a.key', { href: href('states', { id: state.id }) }, programKey(state) || '(empty)') },
     ])),
     entries && cursorPager(view, entries.length, next),
   ]),

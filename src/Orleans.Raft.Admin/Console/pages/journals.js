@@ -21,8 +21,8 @@ export default {
         search('Id starts with', view.parameters.prefix, null, prefix => view.set({ prefix, after: null })),
         search('Key in the program', view.parameters.programKey, 'Such as 42, or a GUID', programKey => view.set({ programKey, after: null }))),
       journals.length === 0 ? empty('No journal matches.') : table(journals, journal => journal.id, [
+        { title: 'Key', cell: journal => h('div.key', programKey(journal)) },
         { title: 'Id', cell: journal => h('div.key', visible(journal.id)) },
-        { title: 'Key in the program', cell: journal => h('div.key', programKey(journal)) },
         { title: 'Size', cell: journal => bytes(journal.bytes), isNumber: true },
         { title: 'Appends', cell: journal => number(journal.appends), isNumber: true, isMinor: true },
         { title: 'Format', cell: journal => visible(journal.format), isMinor: true },

@@ -1,6 +1,6 @@
 import { h } from '../dom.js';
 import { get } from '../api.js';
-import { date, programKey, visible } from '../format.js';
+import { date, programKey, storedKey, visible } from '../format.js';
 import { card, cursorPager, empty, heading, search, table } from '../parts.js';
 import { dropButton } from './usage.js';
 
@@ -22,8 +22,8 @@ export default {
         search('Key starts with', view.parameters.prefix, 'Integer keys are hexadecimal', prefix => view.set({ prefix, after: null })),
         search('Key in the program', view.parameters.programKey, 'Such as 42, or a GUID', programKey => view.set({ programKey, after: null }))),
       reminders.length === 0 ? empty('No reminder matches.') : table(reminders, reminder => `${reminder.key} ${reminder.name}`, [
-        { title: 'Key', cell: reminder => h('div.key', visible(reminder.key)) },
-        { title: 'Key in the program', cell: reminder => h('div.key', programKey(reminder)) },
+        { title: 'Key', cell: reminder => h('div.key', programKey(reminder)) },
+        { title: 'Stored key', cell: reminder => h('div.key', storedKey(reminder)) },
         { title: 'Grain type', cell: reminder => h('div.key', visible(reminder.type)), isMinor: true },
         { title: 'Reminder', cell: reminder => h('div.key', visible(reminder.name)) },
         { title: 'Period', cell: reminder => reminder.period, isNumber: true, isMinor: true },

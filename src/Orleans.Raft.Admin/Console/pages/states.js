@@ -1,6 +1,6 @@
 import { h } from '../dom.js';
 import { get, post, postBytes } from '../api.js';
-import { bytes, date, markTime, number, programKey, visible } from '../format.js';
+import { bytes, date, markTime, number, programKey, storedKey, visible } from '../format.js';
 import { action, card, confirm, cursorPager, empty, facts, followJob, groupLink, heading, href, search, select, table } from '../parts.js';
 
 // A search of backups is a job, which hands out what it has found once.
@@ -104,8 +104,8 @@ const renderList = ({ types, states, next }, view) => [
       search('Key starts with', view.parameters.prefix, 'Integer keys are hexadecimal', prefix => view.set({ prefix, after: null })),
       search('Key in the program', view.parameters.programKey, 'Such as 42, or a GUID', programKey => view.set({ programKey, after: null }))),
     states.length === 0 ? empty('No state matches.') : table(states, state => state.id, [
-      { title: 'Key', cell: state => h('a.key', { href: href('states', { id: state.id }) }, visible(state.key) || '(empty)') },
-      { title: 'Key in the program', cell: state => h('div.key', programKey(state)) },
+      { title: 'Key', cell: state => h('a.key', { href: href('states', { id: state.id }) }, programKey(state) || '(empty)') },
+      { title: 'Stored key', cell: state => h('div.key', storedKey(state)) },
       { title: 'Grain type', cell: state => h('div.key', visible(state.type)) },
       { title: 'State', cell: state => visible(state.name), isMinor: true },
       { title: 'Group', cell: state => groupLink(state.group), isMinor: true },
@@ -164,7 +164,7 @@ function highlight(json) {
 }
 
 const renderOne = ({ state, serializer, valueType, value, note, payload }, view) => [
-  heading(h('span.key', visible(state.key)), visible(programKey(state) ? state.grain : state.type),
+  heading(h('span.key', programKey(state)), visible(storedKey(state) ? state.grain : state.type),
     h('button', { type: 'button', onclick: view.refresh }, 'Refresh'),
     action(view, 'History…', () => findHistory(view, state)),
     action(view, 'Clear…', () => clear(view, state), 'risky'),

@@ -1,6 +1,6 @@
 import { h } from '../dom.js';
 import { get, post } from '../api.js';
-import { bytes, capital, count, number, programKey, visible } from '../format.js';
+import { bytes, capital, count, number, programKey, storedKey, visible } from '../format.js';
 import { action, card, confirm, empty, heading, href, siloLink, table, toast } from '../parts.js';
 
 const size = (title, field = 'bytes') => ({ title, cell: row => bytes(row[field]), isNumber: true });
@@ -9,8 +9,8 @@ const size = (title, field = 'bytes') => ({ title, cell: row => bytes(row[field]
 const states = (rows, ifNone, ...figures) => rows.length === 0 ? empty(ifNone) : table(rows.map((row, place) => ({ ...row, place })), row => row.state.id ?? row.place, [
   { title: 'Provider', cell: row => visible(row.state.provider), isMinor: true },
   { title: 'Grain type', cell: row => h('div.key', visible(row.state.type)) },
-  { title: 'Stored key', cell: ({ state }) => state.id ? h('a.key', { href: href('states', { id: state.id }) }, visible(state.key)) : 'Hidden' },
-  rows.some(({ state }) => programKey(state)) && { title: 'Key in the program', cell: ({ state }) => h('div.key', programKey(state)) },
+  { title: 'Key', cell: ({ state }) => state.id ? h('a.key', { href: href('states', { id: state.id }) }, programKey(state)) : 'Hidden' },
+  rows.some(({ state }) => storedKey(state)) && { title: 'Stored key', cell: ({ state }) => h('div.key', storedKey(state)) },
   { title: 'State', cell: row => h('div.key', visible(row.state.name)), isMinor: true },
   ...figures,
 ]);

@@ -75,11 +75,19 @@ internal sealed class GrainKeys(IServiceProvider services)
     public bool Matches(string type, string stored, string written) =>
         ToStored(KindOf(type), written).Any(given => Extends(KindOf(type), stored, given));
 
-    /// <summary>A grain for people, with both forms of its key where they differ.</summary>
-    public string Describe(string type, string stored) =>
-        ProgramKeyOf(type, stored) is not { } written || written == stored ? $"{type}/{stored}"
-        : KindOf(type) == KeyKind.Unknown ? $"{type}/{stored} (key {written} in the program, unless it is a string)"
-        : $"{type}/{stored} (key {written} in the program)";
+    /// <summary>A grain for people: with the program's key, and then the stored one if that differs.</summary>
+    public string Describe(string type, string stored)
+    {
+        var written = ProgramKeyOf(type, stored);
+        if (written is null || written == stored)
+        {
+            return $"{type}/{stored}";
+        }
+
+        return KindOf(type) is KeyKind.Unknown
+            ? $"{type}/{stored} (key {written} in the program, unless it is a string)"
+            : $"{type}/{written} (stored as {stored})";
+    }
 
     /// <inheritdoc cref="Describe(string, string)"/>
     public string Describe(GrainId grain) => Describe(grain.Type.ToString()!, grain.Key.ToString());
