@@ -45,7 +45,7 @@ internal sealed class IndexRoutes : IAdminRoutes
                 {
                     var id = new StateId(index.Provider, RecordKey.Create(hit.Record.GrainId, hit.Record.StateName));
                     var view = StateView.Of(id, keys) with { Etag = hit.Record.ETag };
-                    var shown = StateValueView.Of(view, hit.Record, keys, isBrief: true);
+                    var shown = StateValueView.Of(view, hit.Record, keys);
                     var values = columns.Zip(IndexKey.Decode(columns, hit.IndexKey.Span), ColumnText.Format).ToArray();
                     return new
                     {

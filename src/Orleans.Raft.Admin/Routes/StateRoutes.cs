@@ -62,6 +62,7 @@ internal sealed class StateRoutes : IAdminRoutes
     {
         var limit = call.Number("limit", 1, MaxLimit, DefaultLimit);
         var keys = new GrainKeys(call.Silo.Services);
+        var lines = new ExportedLines(keys);
         var states = new List<StateValueView>();
         var bytes = 0L;
         await foreach (var (view, read) in ScanAsync(call, keys))
@@ -73,7 +74,7 @@ internal sealed class StateRoutes : IAdminRoutes
 
             if (await read() is { } record)
             {
-                states.Add(StateValueView.Of(view, record, keys, isBrief: true));
+                states.Add(lines.Of(view, record));
                 bytes += record.Payload.Length;
             }
         }
@@ -98,13 +99,12 @@ internal sealed class StateRoutes : IAdminRoutes
         var catalog = call.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(provider);
         var page = await catalog.ChangesAsync(call.Optional("cursor"), call.Aborted);
         var keys = new GrainKeys(call.Silo.Services);
+        var lines = new ExportedLines(keys);
         var changes = page.Changes.ToLookup(static one => one.Record is not null);
         return new
         {
             page.IsReset,
-            States = changes[true]
-                .Select(one => StateValueView.Of(ViewOf(one), one.Record!, keys, isBrief: true))
-                .ToList(),
+            States = changes[true].Select(one => lines.Of(ViewOf(one), one.Record!)).ToList(),
             Cleared = changes[false].Select(ViewOf).ToList(),
             page.Cursor,
             page.HasMore,

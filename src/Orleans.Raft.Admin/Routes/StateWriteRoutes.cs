@@ -60,16 +60,8 @@ internal sealed class StateWriteRoutes : IAdminRoutes
         IServiceProvider services
     )
     {
-        var content = ImportedClass.Of(stored.Type, stateName: "", provider: "").Content!;
-        if (
-            given is JsonObject whole
-            && whole[content.Name] is { } part
-            && (whole.ContainsKey("Metadata") || whole.ContainsKey("WriteVector"))
-        )
-        {
-            given = part.DeepClone();
-        }
-
+        var content = ImportedClass.ContentOf(stored.Type)!;
+        given = StateJson.FindContent(given, content)?.DeepClone() ?? given;
         var before = current is null ? null : stored.Class.TryRead(current);
         var ownWriter = writer.For(content.PropertyType);
         var own = TypedSerializer.For(content.PropertyType, ownWriter);

@@ -95,6 +95,10 @@ internal static partial class JsonInput
     /// <summary>A path without the positions in arrays, so that it is the same for all their items.</summary>
     public static string ShapeOf(JsonNode node) => Position().Replace(node.GetPath(), "");
 
+    /// <summary>The array inside a node, in which serializers that keep references wrap it.</summary>
+    public static JsonNode? Unwrap(JsonNode? node) =>
+        node is JsonObject wrapper && wrapper["$values"] is JsonArray items ? items : node;
+
     private static bool IsDefault(JsonNode? value) =>
         value?.GetValueKind() switch
         {
@@ -112,10 +116,6 @@ internal static partial class JsonInput
             var owner when node.GetPropertyName() == "$values" => Locate(owner, other),
             var owner => (Locate(owner, other) as JsonObject)?[node.GetPropertyName()],
         };
-
-    // Serializers that keep references wrap their arrays.
-    private static JsonNode? Unwrap(JsonNode? node) =>
-        node is JsonObject wrapper && wrapper["$values"] is JsonArray items ? items : node;
 
     private static bool AreSpellings(string one, string other) =>
         one == other

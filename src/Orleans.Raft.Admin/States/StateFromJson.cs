@@ -26,6 +26,9 @@ internal abstract class StateFromJson
     /// <exception cref="AdminException">Something would be lost, or the JSON is not a state of this type.</exception>
     public abstract SerializedState Convert(JsonNode given, ReadOnlyMemory<byte>? current);
 
+    /// <summary>Whether <see cref="Convert"/> takes a value, and makes a state of it that equals a record's.</summary>
+    public abstract bool Restores(JsonElement value, RaftStateRecord record);
+
     private sealed class Typed<T>(StateSerializer writer, IServiceProvider services) : StateFromJson
     {
         private readonly IGrainStorageSerializer _serializer = writer;
@@ -42,13 +45,29 @@ internal abstract class StateFromJson
                         .AsReference(type)
         );
 
+        private bool? _writesJson;
+
+        public override bool Restores(JsonElement value, RaftStateRecord record)
+        {
+            try
+            {
+                var payload = Convert(JsonSerializer.SerializeToNode(value)!, current: null).Payload;
+                return payload.ToMemory().Span.SequenceEqual(record.Payload.Span)
+                    || StateComparison
+                        .FindChanged(record.GetState<T>(), _serializer.Deserialize<T>(payload), transient: [])
+                        .Count == 0;
+            }
+            catch (Exception)
+            {
+                // The value is refused, or a serializer or the state's own code has thrown.
+                return false;
+            }
+        }
+
         public override SerializedState Convert(JsonNode given, ReadOnlyMemory<byte>? current)
         {
             // The JSON of such a serializer is shown as it is stored, and so it is read by that serializer.
-            var isStoredAsJson =
-                !writer.SerializerId.IsBinary
-                && StateJson.TryParse(current ?? Try(() => writer.Serializer.Serialize(0))?.ToMemory() ?? default)
-                    is not null;
+            var isStoredAsJson = IsJson(current);
             if (!isStoredAsJson && (JsonRoundTripCheck.WhyUnfit(typeof(T)) ?? WhyUnfit(current)) is { } reason)
             {
                 throw new AdminException(
@@ -62,6 +81,7 @@ internal abstract class StateFromJson
             JsonNode? kept;
             try
             {
+                given = JsonValues.Prepare(given, typeof(T), isStoredAsJson);
                 (payload, kept) = Store(given, isStoredAsJson);
             }
             catch (Exception exception)
@@ -71,12 +91,22 @@ internal abstract class StateFromJson
             }
 
             var known = new Dictionary<(string Path, string? Type, string Name), bool>();
-            return JsonInput.FindLoss(given, kept, IsKnown) is { } loss
+            var loss = JsonInput.FindLoss(given, kept, IsKnown);
+            if (loss is not null)
+            {
+                loss = JsonInput.FindLoss(
+                    JsonValues.ToComparable(given, typeof(T)),
+                    JsonValues.ToComparable(kept, typeof(T)),
+                    IsKnown
+                );
+            }
+
+            return loss is not null
                 ? throw new AdminException(
                     400,
                     $"The JSON does not survive the round trip through {typeof(T)}: {loss}. Nothing was "
                         + "written. Correct "
-                        + "that member, or remove it if the type computes it or does not store it."
+                        + "that member, or remove it if the type does not store it."
                 )
                 : new SerializedState(writer.SerializerId, payload);
 
@@ -91,6 +121,23 @@ internal abstract class StateFromJson
 
                 return isKnown;
             }
+        }
+
+        private bool IsJson(ReadOnlyMemory<byte>? current)
+        {
+            if (writer.SerializerId.IsBinary)
+            {
+                return false;
+            }
+
+            if (current is { } bytes)
+            {
+                return StateJson.TryParse(bytes) is not null;
+            }
+
+            _writesJson ??=
+                Try(() => writer.Serializer.Serialize(0)) is { } zero && StateJson.TryParse(zero) is not null;
+            return _writesJson.Value;
         }
 
         // The bytes, and the JSON of what a grain would read from them.

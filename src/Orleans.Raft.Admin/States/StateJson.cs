@@ -1,9 +1,11 @@
 using System.Collections.Concurrent;
 using System.Reflection;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Orleans.Providers;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 
@@ -54,9 +56,13 @@ internal static class StateJson
     {
         var type = FindDeclared(grain).FirstOrDefault(state => state.Name == record.StateName)?.Type
             ?? DeclaredStates.StoredClassOf(grain, record.StateName, provider: null, services);
+
+        // Of Orleans' class around a transactional or event-sourced state, only the grain's own is shown.
+        var content = type is null ? null : ImportedClass.ContentOf(type);
+        type = content?.PropertyType ?? type;
         if (!record.SerializerId.IsBinary && TryParse(record.Payload) is { } stored)
         {
-            return (stored, type, null);
+            return (content is null ? stored : MemberOf(stored, content.Name), type, null);
         }
 
         try
@@ -80,6 +86,12 @@ internal static class StateJson
         return (null, null, "The state's type is not known, because no grain class in this silo declares this state.");
     }
 
+    /// <summary>The grain's own class within JSON of Orleans' class around it; null if the JSON is not that.</summary>
+    public static JsonNode? FindContent(JsonNode given, PropertyInfo content) =>
+        given is JsonObject whole && (whole.ContainsKey("Metadata") || whole.ContainsKey("WriteVector"))
+            ? whole[content.Name]
+            : null;
+
     /// <summary>The state as an object of a type. Throws whatever the serializer throws.</summary>
     public static object? Deserialize(RaftStateRecord record, Type type) =>
         Readers
@@ -98,8 +110,6 @@ internal static class StateJson
     {
         var options = new JsonSerializerOptions(Options);
         options.Converters.Insert(0, new GrainConverter(findGrain));
-        options.Converters.Add(SpacedDateConverter.OfDateTime);
-        options.Converters.Add(SpacedDateConverter.OfDateTimeOffset);
         return options;
     }
 
@@ -117,6 +127,25 @@ internal static class StateJson
         {
             return null;
         }
+    }
+
+    // A serializer may have a policy for names. Without the member, the whole is shown.
+    private static JsonElement MemberOf(JsonElement whole, string name)
+    {
+        if (whole.ValueKind is not JsonValueKind.Object)
+        {
+            return whole;
+        }
+
+        foreach (var member in whole.EnumerateObject())
+        {
+            if (member.Name.Replace("_", "").Equals(name, StringComparison.OrdinalIgnoreCase))
+            {
+                return member.Value;
+            }
+        }
+
+        return whole;
     }
 
     private static IEnumerable<DeclaredState> Reflect(Type grain)

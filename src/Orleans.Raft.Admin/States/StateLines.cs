@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Provider;
@@ -27,42 +26,107 @@ internal sealed class StateLines(
 {
     private static readonly JsonDocumentOptions Strict = new() { AllowDuplicateProperties = false, MaxDepth = 80 };
 
-    private readonly GrainKeys _keys = new(services);
-    private readonly Dictionary<string, ImportedClass[]> _classes = [];
-    private readonly Dictionary<(Type, SerializerId), StateFromJson> _converters = [];
+    // Those that an import reads, and the others of an export.
+    private static readonly HashSet<string> Fields =
+    [
+        "type",
+        "key",
+        "programKey",
+        "storedKey",
+        "name",
+        "provider",
+        "value",
+        "payload",
+        "serializerId",
+        "id",
+        "keyKind",
+        "etag",
+        "bytes",
+        "serializer",
+        "valueType",
+        "note",
+        "grain",
+        "group",
+    ];
 
-    /// <summary>The rows of the lines that are not blank, each with its provider.</summary>
+    private readonly GrainKeys _keys = new(services);
+    private readonly LineClasses _classes = new(services);
+
+    /// <summary>The rows of the lines that have states, each with its provider.</summary>
+    /// <exception cref="AdminException">The text is not JSON Lines.</exception>
     public IEnumerable<(string Provider, ImportRow Row)> Read(ReadOnlyMemory<byte> text, long firstLine)
     {
+        if (firstLine == 1)
+        {
+            LineFormat.RequireLines(text.Span);
+        }
+
         for (var number = firstLine; !text.IsEmpty; number++)
         {
-            var length = text.Span.IndexOf((byte)'\n') is >= 0 and var end ? end + 1 : text.Length;
+            var end = text.Span.IndexOf((byte)'\n');
+            var line = end < 0 ? text : text[..(end + 1)];
+            text = text[line.Length..];
 
             // Files that were joined have a byte order mark in the middle.
-            var line = text[(text.Span.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0)..length];
-            text = text[length..];
-            if (line.Span.ContainsAnyExcept(" \t\r\n"u8))
+            if (line.Span.StartsWith(Encoding.UTF8.Preamble))
             {
-                yield return Read(line.Span, number);
+                line = line[Encoding.UTF8.Preamble.Length..];
+            }
+
+            if (line.Span.ContainsAnyExcept(" \t\r\n"u8) && Read(line.Span, number) is { } row)
+            {
+                yield return row;
             }
         }
     }
 
     private static AdminException Wrong(string error) => new(400, error);
 
-    private static JsonObject Parse(ReadOnlySpan<byte> line) =>
-        !Utf8.IsValid(line) || line.Contains((byte)0) ? throw Wrong("The line is not UTF-8. Save the file as UTF-8.")
-        : JsonNode.Parse(line, documentOptions: Strict) is JsonObject fields ? fields
-        : throw Wrong("The line is not a JSON object.");
+    private static void RequireKnownFields(JsonObject fields)
+    {
+        if (fields.ContainsKey("cleared"))
+        {
+            throw Wrong("The line reports a cleared state, and an import deletes none. Clear the state, if it exists.");
+        }
 
-    private (string, ImportRow) Read(ReadOnlySpan<byte> line, long number)
+        if (fields.Select(static one => one.Key).FirstOrDefault(static name => !Fields.Contains(name)) is { } unknown)
+        {
+            throw Wrong($"The line has the unknown field '{unknown}'. The members of the state belong inside 'value'.");
+        }
+    }
+
+    private JsonObject Parse(ReadOnlySpan<byte> line)
+    {
+        var limit = writers.Keys.Max(_classes.MaxLineBytesOf);
+        if (line.Length > limit)
+        {
+            throw Wrong($"The line has {line.Length} bytes. With the provider's MaxStateSize, it may have {limit}.");
+        }
+
+        if (!Utf8.IsValid(line) || line.Contains((byte)0))
+        {
+            throw Wrong("The line is not UTF-8. Save the file as UTF-8.");
+        }
+
+        return JsonNode.Parse(line, documentOptions: Strict) as JsonObject
+            ?? throw Wrong("The line is not a JSON object.");
+    }
+
+    // Null for a line with which the feed only tells its position.
+    private (string, ImportRow)? Read(ReadOnlySpan<byte> line, long number)
     {
         GrainId grain = default;
         var name = "";
         try
         {
             var fields = Parse(line);
+            if (fields.Count == 1 && fields.GetAt(0).Key is "cursor" or "reset")
+            {
+                return null;
+            }
+
             grain = GrainOf(fields);
+            RequireKnownFields(fields);
             name = fields["name"]?.ToString() ?? "";
             var (target, stored) = FindState(fields, $"{grain.Type}");
             name = stored?.StateName ?? name;
@@ -113,11 +177,7 @@ internal sealed class StateLines(
 
     private (string Provider, ImportedClass? Class) FindState(JsonObject fields, string type)
     {
-        if (!_classes.TryGetValue(type, out var all))
-        {
-            _classes[type] = all = ImportedClass.AllOf(GrainType.Create(type), services);
-        }
-
+        var all = _classes.AllOf(type);
         var name = fields["name"]?.ToString();
         var target = provider ?? fields["provider"]?.ToString();
         var named = Array.FindAll(all, one => (name ?? one.StateName) == one.StateName);
@@ -141,14 +201,15 @@ internal sealed class StateLines(
 
     private ImportRow RowOf(long number, JsonObject fields, RaftStateId id, string target, ImportedClass? stored)
     {
-        var serializers = services.GetRequiredKeyedService<StateSerializers>(target);
+        var serializers = _classes.SerializersOf(target);
         var exported = fields["serializerId"] is { } given ? serializers.Of(new(given.GetValue<uint>())) : null;
         var value = fields["value"];
         if (fields["payload"] is { } payload)
         {
             var serializerId = (exported ?? throw Wrong("A 'payload' needs its 'serializerId'.")).SerializerId;
             var bytes = Convert.FromBase64String($"{payload}");
-            RequireSame(value, new(id.GrainId, id.StateName, serializerId, bytes, "", serializers));
+            fields.Remove("value");
+            RequireSame(value, new(id.GrainId, id.StateName, serializerId, bytes, "", serializers), stored);
             return Of(serializerId, bytes);
         }
 
@@ -176,16 +237,13 @@ internal sealed class StateLines(
         // The state stays with its serializer, because the form of its JSON depends on that.
         var writer = exported ?? writers[target];
         fields.Remove("value");
-        if (
-            stored.Content is not { } content
-            || (value as JsonObject)?.ContainsKey(content.Name) is true && HasMetadata(value)
-        )
+        if (stored.Content is not { } content || StateJson.FindContent(value, content) is not null)
         {
-            var whole = ConverterOf(stored.Type, writer).Convert(value, current: null);
+            var whole = _classes.ConverterOf(stored.Type, writer).Convert(value, current: null);
             return Of(whole.SerializerId, whole.Payload);
         }
 
-        var inner = ConverterOf(content.PropertyType, writer).Convert(value, current: null);
+        var inner = _classes.ConverterOf(content.PropertyType, writer).Convert(value, current: null);
         var state = TypedSerializer.For(content.PropertyType, writer.For(content.PropertyType)).Read(inner.Payload);
         return StateImportRoutes.ImporterOf(services, target).RowOf(number, id.GrainId, stored, state, writer);
 
@@ -193,28 +251,30 @@ internal sealed class StateLines(
             new(number, id.GrainId, id.StateName) { Record = new(id.GrainId, id.StateName, serializerId, bytes) };
     }
 
-    // Tells Orleans' stored class from a class of the application that has a member of the same name.
-    private static bool HasMetadata(JsonNode value) =>
-        value["Metadata"] is not null || value["WriteVector"] is not null;
-
     // The payload counts, so a change of the value would be lost.
-    private void RequireSame(JsonNode? value, RaftStateRecord record)
+    private void RequireSame(JsonNode? value, RaftStateRecord record, ImportedClass? stored)
     {
-        if (
-            value is not null
-            && StateJson.Read(record, _keys.ClassOf($"{record.GrainId.Type}"), _keys.Services).Value is { } shown
-            && !JsonNode.DeepEquals(value, JsonNode.Parse(shown.GetRawText(), documentOptions: Strict))
-        )
+        if (value is null)
+        {
+            return;
+        }
+
+        var (json, type, _) = StateJson.Read(record, _keys.ClassOf($"{record.GrainId.Type}"), services);
+        if (json is null)
+        {
+            return;
+        }
+
+        if (stored?.Content is { } content)
+        {
+            value = StateJson.FindContent(value, content)?.DeepClone() ?? value;
+        }
+
+        type ??= typeof(object);
+        var shown = JsonNode.Parse(json.Value.GetRawText(), documentOptions: Strict);
+        if (!JsonNode.DeepEquals(JsonValues.ToComparable(value, type), JsonValues.ToComparable(shown, type)))
         {
             throw Wrong("Its 'value' differs from its 'payload'. Remove the one that is not meant.");
         }
-    }
-
-    private StateFromJson ConverterOf(Type type, StateSerializer writer)
-    {
-        writer = writer.For(type);
-        return _converters.TryGetValue((type, writer.SerializerId), out var known)
-            ? known
-            : _converters[(type, writer.SerializerId)] = StateFromJson.For(type, writer, services);
     }
 }

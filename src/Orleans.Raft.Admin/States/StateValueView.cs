@@ -34,18 +34,9 @@ internal sealed record StateValueView(
     /// <param name="view">Which state it is.</param>
     /// <param name="record">Its bytes.</param>
     /// <param name="keys">Knows the grains' classes.</param>
-    /// <param name="isBrief">Leaves the bytes out if the JSON has all that they hold.</param>
-    public static StateValueView Of(StateView view, RaftStateRecord record, GrainKeys keys, bool isBrief = false)
+    public static StateValueView Of(StateView view, RaftStateRecord record, GrainKeys keys)
     {
         var (value, type, note) = StateJson.Read(record, keys.ClassOf(view.Type), keys.Services);
-
-        // An import turns a value into the binary format only for a plain state that the grain's class declares.
-        var isDeclared = StateJson.FindDeclared(keys.ClassOf(view.Type)).Any(one => one.Name == record.StateName);
-        var needsBytes =
-            (record.SerializerId.IsBinary && !isDeclared)
-            || !isBrief
-            || value is null
-            || (type is not null && JsonRoundTripCheck.WhyUnfit(type) is not null);
         return new(
             view with
             {
@@ -56,7 +47,7 @@ internal sealed record StateValueView(
             type?.ToString(),
             value,
             note,
-            needsBytes ? record.Payload : default(ReadOnlyMemory<byte>?)
+            record.Payload
         );
     }
 }

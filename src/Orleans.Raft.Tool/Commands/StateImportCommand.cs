@@ -113,7 +113,10 @@ internal sealed class StateImportCommand
 
             if (rest.Length > MaxLineBytes)
             {
-                throw new CommandException(ExitCode.Failed, $"Line {next} is too long. Write one state on each line.");
+                throw new CommandException(
+                    ExitCode.Failed,
+                    $"Line {next} is too long. Write one state on each line, and no JSON array."
+                );
             }
 
             reader.AdvanceTo(rest.Start, rest.End);

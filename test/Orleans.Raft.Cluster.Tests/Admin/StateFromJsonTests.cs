@@ -24,6 +24,16 @@ public sealed class StateFromJsonTests : IDisposable
 
     private OrleansGrainStorageSerializer Binary => new(_services.GetRequiredService<Serializer>());
 
+    private IGrainStorageSerializer[] Serializers =>
+        [
+            Binary,
+            new JsonGrainStorageSerializer(
+                new OrleansJsonSerializer(
+                    Options.Create(new OrleansJsonSerializerOptions { JsonSerializerSettings = new() })
+                )
+            ),
+        ];
+
     public void Dispose() => _services.Dispose();
 
     [Theory]
@@ -140,6 +150,55 @@ public sealed class StateFromJsonTests : IDisposable
         Rejects(() => Put<Shelf>("""{"_opened": "2026-13-02 03:04:05"}"""), "$._opened");
     }
 
+    [Theory]
+    [InlineData("2026-03-01T23:30:00Z", DateTimeKind.Utc)]
+    [InlineData("2026-03-01T23:30:00+00:00", DateTimeKind.Utc)]
+    [InlineData("2026-03-01 23:30:00+00", DateTimeKind.Utc)]
+    [InlineData("2026-03-02T01:30:00+02:00", DateTimeKind.Utc)]
+    [InlineData("2026-03-01 23:30:00", DateTimeKind.Unspecified)]
+    public void A_time_with_an_offset_is_stored_as_UTC(string text, DateTimeKind kind)
+    {
+        foreach (var serializer in Serializers)
+        {
+            var json = $$$"""{"Holder":"a","Fee":1,"Since":"{{{text}}}","Seen":"{{{text}}}","Paid":{"{{{text}}}":1}}""";
+            var lease = serializer.Deserialize<Rental>(Put<Rental>(Encoding.UTF8.GetBytes(json), serializer))!;
+            var expected = (new DateTime(2026, 3, 1, 23, 30, 0), kind);
+            Assert.Equal(expected, (lease.Since, lease.Since.Kind));
+            Assert.Equal(expected, (lease.Paid.Keys.Single(), lease.Paid.Keys.Single().Kind));
+            Assert.Equal(expected.Item1, lease.Seen.UtcDateTime);
+        }
+    }
+
+    [Theory]
+    [InlineData("""{"Holder":"a","Fee":1,"Day":5}""", null)]
+    [InlineData("""{"Holder":"a","Fee":1,"Tags":["c","a","b"],"Yearly":7}""", null)]
+    [InlineData("""{"Holder":null,"Fee":1}""", "$.Holder is null")]
+    [InlineData("""{"Holder":"a","Fee":null}""", "$.Fee is null")]
+    [InlineData("""{"Holder":"a","Fee":1,"Tags":null}""", "$.Tags is null")]
+    [InlineData("""{"Fee":1}""", "$.Holder is missing")]
+    [InlineData("""{"Holder":"a","Fee":1,"Tags":["a","a"]}""", "$.Tags is")]
+    public void Only_what_would_be_dropped_or_become_null_is_refused(string json, string? reason)
+    {
+        foreach (var serializer in Serializers)
+        {
+            var error = Record.Exception(() => Put<Rental>(Encoding.UTF8.GetBytes(json), serializer));
+            Assert.Equal(reason is null, error is null);
+            Assert.Contains(reason ?? "", error?.Message ?? "", StringComparison.Ordinal);
+        }
+    }
+
+    [Theory]
+    [InlineData("[\n{\"type\":\"a\"},\n{\"type\":\"b\"}\n]", "a JSON array")]
+    [InlineData("\uFEFF{\r\n  \"type\": \"a\"\r\n}", "indented JSON")]
+    [InlineData("type,key,value\ncart,a,1", "CSV")]
+    [InlineData("{\"type\":\"a\",\n{\"type\":\"b\"}", null)]
+    [InlineData("a header, by mistake\n{\"type\":\"b\"}", null)]
+    public void A_file_in_another_form_is_named(string text, string? form) =>
+        Assert.Equal(
+            form is null ? null : $"The text is {form}",
+            Record.Exception(() => LineFormat.RequireLines(Encoding.UTF8.GetBytes(text)))?.Message.Split('.')[0]
+        );
+
     [Fact]
     public void Both_forms_of_a_key_are_those_of_Orleans()
     {
@@ -177,7 +236,7 @@ public sealed class StateFromJsonTests : IDisposable
 }
 
 [GenerateSerializer]
-public sealed record ShelfPlace(int Row, string Label);
+public sealed record ShelfPlace(int Row, string? Label);
 
 [GenerateSerializer]
 public sealed class Shelf
@@ -211,4 +270,25 @@ public sealed class SealedCrate : Crate
     [Id(0)]
     [JsonIgnore]
     public int Code { get; set; }
+}
+
+[GenerateSerializer]
+public sealed record Rental(string Holder, decimal Fee)
+{
+    [Id(0)]
+    public DateTime Since { get; set; }
+
+    [Id(1)]
+    public DateTimeOffset Seen { get; set; }
+
+    [Id(2)]
+    public Dictionary<DateTime, int> Paid { get; set; } = [];
+
+    [Id(3)]
+    public SortedSet<string> Tags { get; set; } = [];
+
+    [Id(4)]
+    public DayOfWeek Day { get; set; }
+
+    public decimal Yearly => 12 * Fee;
 }

@@ -40,6 +40,7 @@ public sealed class StateToolTests : IDisposable
         await PutAsync(scene);
         await ExportAsync(scene);
         await ImportAsync(scene);
+        await ImportWhatJsonCannotHoldAsync(scene);
         await ReportWithoutAMajorityAsync(scene);
     }
 
@@ -269,6 +270,40 @@ public sealed class StateToolTests : IDisposable
             run.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(':')[0])
         );
         Assert.Equal(1, await scene.Grains.GetGrain<IBasketGrain>("d").CountAsync());
+    }
+
+    private static async Task ImportWhatJsonCannotHoldAsync(AdminScene scene)
+    {
+        var binders = BinderGrain.Kinds.ToDictionary(kind => kind, kind => scene.Grains.GetGrain<IBinderGrain>(kind));
+        await Task.WhenAll(binders.Values.Select(binder => binder.FillAsync()));
+        var exported = (await scene.ExpectAsync("state export binder")).Output;
+        var lines = exported.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonNode.Parse(line)!);
+        Assert.Equal(["plain"], lines.Where(line => line["payload"] is null).Select(line => line.Text("key")));
+
+        var feed = (await scene.ExpectAsync("state changes --provider shop")).Output.Split('\n');
+        var ofBinders = feed.Where(line =>
+            line.Contains("\"binder\"", StringComparison.Ordinal)
+            || !line.Contains("\"type\"", StringComparison.Ordinal)
+        );
+        foreach (var text in (string[])[exported, string.Join('\n', ofBinders)])
+        {
+            await scene.ExpectAsync(
+                "state import - --mode replace --yes",
+                0,
+                $"{binders.Count} written, 0 refused",
+                text
+            );
+            foreach (var (kind, binder) in binders)
+            {
+                Assert.True(await binder.IsAsFilledAsync(), kind);
+            }
+        }
+
+        const string Beside = """{"type":"binder","key":"x","Name":"a","value":{}}""";
+        await scene.ExpectAsync("state import -", 1, "unknown field 'Name'", Beside);
+        var huge = $$$"""{"type":"binder","key":"x","value":{"Name":"{{{new string('x', 14 << 20)}}}"}}""";
+        await scene.ExpectAsync("state import -", 1, "With the provider's MaxStateSize, it may have", huge);
+        await scene.ExpectAsync("state import -", 1, "The text is a JSON array", $"[\n{exported}]");
     }
 
     private async Task ReportWithoutAMajorityAsync(AdminScene scene)

@@ -76,8 +76,8 @@ public sealed class UsageTests
         );
         await scene.StartAsync(0);
         await scene.Grains.GetGrain<Provider.IAccountGrain>("alice").Add(4711);
-        var shown = await scene.ExpectAsync("state get account alice", text: "CommittedState");
-        Assert.Contains("4711", shown.Output, StringComparison.Ordinal);
+        var shown = await scene.ExpectAsync("state get account alice", text: "4711");
+        Assert.DoesNotContain("CommittedState", shown.Output, StringComparison.Ordinal);
         await scene.Grains.GetGrain<Provider.ISumGrain>("total").Add(815);
         await scene.ExpectAsync("state get sum total", text: "\"Sum\": 815");
     }

@@ -18,10 +18,13 @@ internal abstract class ImportedClass(string stateName, string provider)
     public abstract Type Type { get; }
 
     /// <summary>That member; null for a plain state.</summary>
-    public PropertyInfo? Content =>
-        DeclaredStates.KindOfStored(Type) is StateKind.Persistent
+    public PropertyInfo? Content => field ??= ContentOf(Type);
+
+    /// <summary>The <see cref="Content"/> of a class that a provider gets.</summary>
+    public static PropertyInfo? ContentOf(Type type) =>
+        DeclaredStates.KindOfStored(type) is StateKind.Persistent
             ? null
-            : field ??= Type.GetProperty("CommittedState") ?? Type.GetProperty("State") ?? Type.GetProperty("Log");
+            : type.GetProperty("CommittedState") ?? type.GetProperty("State") ?? type.GetProperty("Log");
 
     /// <summary>
     /// The states that the class of a grain type shows, for any provider; none if this silo lacks it.

@@ -1,0 +1,67 @@
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Admin;
+
+/// <summary>
+/// Makes the lines of an export or of the feed, each of which imports to an equal state. JSON can hold less than a
+/// serializer does, and that depends on the value: an object may be shared, or be of a derived class. So each value is
+/// imported on trial, and the line gets the stored bytes unless the result is equal.
+/// </summary>
+internal sealed class ExportedLines(GrainKeys keys)
+{
+    // For the other fields of a line.
+    private const int FieldBytes = 256 << 10;
+
+    private readonly LineClasses _classes = new(keys.Services);
+
+    public StateValueView Of(StateView view, RaftStateRecord record)
+    {
+        var shown = StateValueView.Of(view, record, keys);
+        if (shown.Value is not { } value)
+        {
+            return shown;
+        }
+
+        var room = _classes.MaxLineBytesOf(view.Provider) - FieldBytes - JsonMarshal.GetRawUtf8Value(value).Length;
+        if (room > 0 && Restores(view, value, record))
+        {
+            return shown with { Payload = null };
+        }
+
+        var base64Bytes = record.Payload.Length / 3 * 4;
+        return room > base64Bytes
+            ? shown
+            : shown with
+            {
+                Value = null,
+                Note = "The state's JSON is too long for a line.",
+            };
+    }
+
+    private bool Restores(StateView view, JsonElement value, RaftStateRecord record)
+    {
+        var stored = Array.Find(_classes.AllOf(view.Type), one =>
+            one.StateName == view.Name && one.Provider == view.Provider
+        );
+        if (stored is null)
+        {
+            // Without a class, an import takes the value as the stored text.
+            return !record.SerializerId.IsBinary && StateJson.TryParse(record.Payload) is not null;
+        }
+
+        // Only the bytes have the number of an event-sourced state's events, and the form of an earlier version.
+        var writer = _classes.SerializersOf(view.Provider).Of(record.SerializerId);
+        if (
+            StoredClass.Of(stored.Type) is { IsTransactional: false }
+            || writer.For(stored.Type).Version != writer.Version
+        )
+        {
+            return false;
+        }
+
+        return _classes.ConverterOf(stored.Content?.PropertyType ?? stored.Type, writer).Restores(value, record);
+    }
+}
