@@ -31,6 +31,7 @@ public sealed partial class PackageTests
 
         // The default directory, so the count survives when the reader drops the line that sets it.
         Assert.True(File.Exists(Path.Combine(project, "raft-data", "silo", "identity")));
+        await RunFromSettingsAloneAsync(workshop, project, port);
     }
 
     [Fact]
@@ -154,6 +155,48 @@ public sealed partial class PackageTests
 #else
         "export NoBuild=true\n";
 #endif
+
+    // The providers are in several packages, of which the program then names no type.
+    private static async Task RunFromSettingsAloneAsync(Workshop workshop, string project, int port)
+    {
+        const string Report = """
+            var clustering = host.Services.GetRequiredService<IMembershipTable>().GetType().Assembly.GetName().Name;
+            var reminders = host.Services.GetRequiredService<IReminderTable>().GetType().Assembly.GetName().Name;
+            var streams = host.Services.GetRequiredKeyedService<Orleans.Streams.IStreamProvider>("events");
+            await streams.GetStream<int>(StreamId.Create("runs", "all")).OnNextAsync(1);
+            Console.WriteLine($"{clustering}, {reminders}");
+            await host.StopAsync();
+            """;
+        var (_, program) = await ReadQuickStartAsync();
+        await File.WriteAllTextAsync(
+            Path.Combine(project, "Program.cs"),
+            program.Replace("silo => silo.UseRaft()", "_ => { }").Replace("await host.StopAsync();", Report)
+        );
+        await File.WriteAllTextAsync(
+            Path.Combine(project, "appsettings.json"),
+            $$"""
+            {
+              "Orleans": {
+                "Name": "s1",
+                "Endpoints": { "AdvertisedIPAddress": "127.0.0.1", "SiloPort": {{port}}, "GatewayPort": {{port
+                + 100}} },
+                "Raft": { "DataDirectory": "raft-data/configured" },
+                "Clustering": { "ProviderType": "Raft", "Voters": "s1=127.0.0.1:{{port + 200}}" },
+                "GrainDirectory": { "Default": { "ProviderType": "RaftSingleActivation" } },
+                "GrainStorage": { "Default": { "ProviderType": "Raft" } },
+                "Reminders": { "ProviderType": "Raft" },
+                "Streaming": { "events": { "ProviderType": "Raft" } }
+              }
+            }
+            """
+        );
+        var printed = await workshop.RunAsync("dotnet run", project);
+        Assert.Contains(
+            "Run number 1.\nOrleans.Raft.Clustering, Orleans.Raft.Streams",
+            printed,
+            StringComparison.Ordinal
+        );
+    }
 
     private static (HashSet<string> Files, SortedDictionary<string, string> Needs) Read(Workshop workshop, string file)
     {
