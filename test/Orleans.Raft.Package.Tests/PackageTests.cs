@@ -180,7 +180,7 @@ public sealed partial class PackageTests
                 "Name": "s1",
                 "Endpoints": { "AdvertisedIPAddress": "127.0.0.1", "SiloPort": {{port}}, "GatewayPort": {{port
                 + 100}} },
-                "Raft": { "DataDirectory": "raft-data/configured" },
+                "Raft": { "DataDirectory": "configured/s1" },
                 "Clustering": { "ProviderType": "Raft", "Voters": "s1=127.0.0.1:{{port + 200}}" },
                 "GrainDirectory": { "Default": { "ProviderType": "RaftSingleActivation" } },
                 "GrainStorage": { "Default": { "ProviderType": "Raft" } },

@@ -378,7 +378,7 @@ internal sealed class StateCommand : IRemoteCommand
     {
         var count = 0L;
         var withoutJson = 0L;
-        var prefixToNote = session.Get(_prefix);
+        var unexplainedPrefix = session.Get(_prefix);
         var path = session.Get(_to);
         await (path is null ? WriteLinesAsync(session.Terminal.Output) : OutputFile.WriteAsync(path, async file =>
                 {
@@ -407,9 +407,9 @@ internal sealed class StateCommand : IRemoteCommand
                 var states = page.Items("states");
                 await lines.WriteAsync(string.Concat(states.Select(static found => $"{LineOf(found).PrintLine()}\n")));
                 session.Terminal.HasResult |= path is null && states.Length > 0;
-                if (session.NotePrefix(prefixToNote, states.Select(static found => found["state"]!)))
+                if (session.NotePrefix(unexplainedPrefix, states.Select(static found => found["state"]!)))
                 {
-                    prefixToNote = null;
+                    unexplainedPrefix = null;
                 }
 
                 count += states.Length;
