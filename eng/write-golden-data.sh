@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Writes the golden data of a release: bash eng/write-golden-data.sh COMMIT [cluster|events|vouchers|labels|patches]... The product is that
+# Writes the golden data of a release: bash eng/write-golden-data.sh COMMIT [cluster|events|vouchers|labels|patches|accounts]... The product is that
 # commit's, unchanged; only the program that drives it comes from this working copy: test/ClusteringSilo/Golden*.cs for "cluster", or else
-# test/ReleaseSilo. "events" needs release 0.2.0 or later, "vouchers" 0.3.0, "labels" 0.4.0, and "patches" 0.5.0. Needs git, zip and the .NET SDK.
+# test/ReleaseSilo. "events" needs release 0.2.0 or later, "vouchers" 0.3.0, "labels" 0.4.0, "patches" 0.5.0, and "accounts" 0.7.0. Needs git, zip and the .NET SDK.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 commit=$(git rev-parse --short=7 "${1:?name the commit of the release}^{commit}")

@@ -152,6 +152,10 @@ internal static class Application
             case "finish":
                 return $"{await grains.GetGrain<IRaftManagementGrain>(0).FinishUpgradeAsync()}";
 #endif
+#if ACCOUNTS
+            case "is-unique" or "name" or "changes" or "import" or "balance":
+                return await GoldenAccounts.AskAsync(services, verb, key, text);
+#endif
             case "level":
                 // The public API does not tell the feature level.
                 var factory = services.GetRequiredService<IRaftGroupFactory>();

@@ -2,8 +2,8 @@ using ClusteringSilo;
 using Microsoft.Extensions.Hosting;
 using ReleaseSilo;
 
-// "events|vouchers|labels|patches DIRECTORY" writes golden data. "provider ... [vouchers|labels]" runs one silo until
-// its input ends, and answers each line of the input as the program ClusteringSilo does.
+// "events|vouchers|labels|patches|accounts DIRECTORY" writes golden data. "provider ... [vouchers|labels|accounts]" runs one
+// silo until its input ends, and answers each line of the input as the program ClusteringSilo does.
 if (args[0] == "events")
 {
     await GoldenEvents.WriteAsync(args[1]);
@@ -45,6 +45,18 @@ if (args[0] == "patches")
 {
     await new GoldenPatches(args[1]).WriteAsync();
     return;
+}
+#endif
+#if ACCOUNTS
+if (args[0] == "accounts")
+{
+    await GoldenAccounts.WriteAsync(args[1]);
+    return;
+}
+
+if (args[^1] == "accounts")
+{
+    configure = GoldenAccounts.Add;
 }
 #endif
 

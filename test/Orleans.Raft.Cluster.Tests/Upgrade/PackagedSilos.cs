@@ -106,6 +106,7 @@ public sealed class PackagedSilos : IDisposable
               <ItemGroup>
                 {string.Concat(references)}
                 <Compile Include="{test}/ReleaseSilo/*.cs" Exclude="{test}/ReleaseSilo/GoldenPatches.cs" />
+                <Compile Remove="{test}/ReleaseSilo/GoldenAccounts.cs" />
                 <Compile Include="{test}/ClusteringSilo/Note.cs;{test}/ClusteringSilo/ReminderCaller.cs" />
                 <Compile Include="{test}/ClusteringSilo/SiloArguments.cs;{test}/ClusteringSilo/StorageCaller.cs" />
                 <Compile Include="{test}/Orleans.Raft.TestSupport/LoopbackPorts.cs" />
