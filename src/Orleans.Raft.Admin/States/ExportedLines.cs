@@ -25,8 +25,16 @@ internal sealed class ExportedLines(GrainKeys keys)
             return shown;
         }
 
+        var stored = Array.Find(_classes.AllOf(view.Type), one =>
+            one.StateName == view.Name && one.Provider == view.Provider
+        );
+        if (StoredClass.Of(stored?.Type) is { IsTransactional: false } sourced && sourced.TryRead(record) is { } whole)
+        {
+            shown = shown with { Version = sourced.VersionOf(whole) };
+        }
+
         var room = _classes.MaxLineBytesOf(view.Provider) - FieldBytes - JsonMarshal.GetRawUtf8Value(value).Length;
-        if (room > 0 && Restores(view, value, record))
+        if (room > 0 && Restores(view, stored, value, record))
         {
             return shown with { Payload = null };
         }
@@ -41,23 +49,17 @@ internal sealed class ExportedLines(GrainKeys keys)
             };
     }
 
-    private bool Restores(StateView view, JsonElement value, RaftStateRecord record)
+    private bool Restores(StateView view, ImportedClass? stored, JsonElement value, RaftStateRecord record)
     {
-        var stored = Array.Find(_classes.AllOf(view.Type), one =>
-            one.StateName == view.Name && one.Provider == view.Provider
-        );
         if (stored is null)
         {
             // Without a class, an import takes the value as the stored text.
             return !record.SerializerId.IsBinary && StateJson.TryParse(record.Payload) is not null;
         }
 
-        // Only the bytes have the number of an event-sourced state's events, and the form of an earlier version.
+        // Only the bytes have the form of an earlier version.
         var writer = _classes.SerializersOf(view.Provider).Of(record.SerializerId);
-        if (
-            StoredClass.Of(stored.Type) is { IsTransactional: false }
-            || writer.For(stored.Type).Version != writer.Version
-        )
+        if (writer.For(stored.Type).Version != writer.Version)
         {
             return false;
         }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
@@ -73,8 +74,26 @@ internal sealed class JsonShape
         member.AttributeProvider?.GetCustomAttributes(inherit: true).Any(one => one.GetType().Name == attribute)
             is true;
 
-    /// <summary>Whether JSON can't set a member, whose value then follows from the others.</summary>
-    public static bool IsComputed(JsonPropertyInfo member) => member is { Set: null, AssociatedParameter: null };
+    public static bool IsReadOnly(JsonPropertyInfo member) => member is { Set: null, AssociatedParameter: null };
+
+    /// <summary>
+    /// Whether a member only follows from the others that an object has. A view of a private field does not count, nor
+    /// does any member while a private one is missing: a person who gives it a value means that value to be stored.
+    /// </summary>
+    public bool IsComputed(string name, JsonObject owner)
+    {
+        if (MemberOf(name) is not { } member || !IsReadOnly(member))
+        {
+            return false;
+        }
+
+        var isView = Info
+            .Type.GetFields(BindingFlags.Instance | BindingFlags.NonPublic)
+            .Any(field =>
+                WithoutSeparators(field.Name).Equals(WithoutSeparators(member.Name), StringComparison.OrdinalIgnoreCase)
+            );
+        return !isView && Info.Properties.Where(IsPrivate).All(one => owner.ContainsKey(one.Name));
+    }
 
     public JsonPropertyInfo? MemberOf(string name) =>
         _exact.GetValueOrDefault(name) ?? _members.GetValueOrDefault(WithoutSeparators(name));
@@ -101,6 +120,9 @@ internal sealed class JsonShape
             || type.GetGenericTypeDefinition() == typeof(IReadOnlySet<>)
             || type.GetGenericTypeDefinition() == typeof(System.Collections.Immutable.IImmutableSet<>)
         );
+
+    private static bool IsPrivate(JsonPropertyInfo member) =>
+        member.AttributeProvider is FieldInfo { IsPublic: false } or PropertyInfo { GetMethod.IsPublic: false };
 
     private static string WithoutSeparators(string name) => name.Replace("_", "").Replace("-", "");
 

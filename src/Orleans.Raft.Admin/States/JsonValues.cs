@@ -15,19 +15,26 @@ internal static partial class JsonValues
 {
     private static readonly ConcurrentDictionary<(JsonShape, bool), NotNullable[]> Required = new();
 
-    /// <summary>Checks JSON that is to be read, and spells its times so that the silo's time zone can't matter.</summary>
-    /// <param name="given">The JSON, which is changed.</param>
+    /// <summary>Checks that JSON gives a value to each member that is not nullable.</summary>
+    /// <param name="given">The JSON.</param>
     /// <param name="type">Its class.</param>
     /// <param name="isStoredAsJson">Whether the provider's serializer reads it. That may leave out a 0 or false.</param>
-    /// <exception cref="JsonException">A member that is not nullable would have no value.</exception>
-    public static JsonNode Prepare(JsonNode given, Type type, bool isStoredAsJson) =>
+    /// <exception cref="JsonException">It does not.</exception>
+    public static void RequireValues(JsonNode given, Type type, bool isStoredAsJson) =>
         JsonShape.Walk(given, type, (node, shape) =>
         {
             if (node is JsonObject members && shape.Info.Kind is JsonTypeInfoKind.Object)
             {
                 RequireValues(members, shape, isStoredAsJson);
             }
-            else if (node is JsonObject entries && IsTime(shape.Info.KeyType))
+
+            return node;
+        });
+
+    /// <summary>Changes the spelling of the times in JSON, so that the silo's time zone can't matter.</summary>
+    public static JsonNode? SpellTimes(JsonNode? json, Type type) => JsonShape.Walk(json, type, static (node, shape) =>
+        {
+            if (node is JsonObject entries && IsTime(shape.Info.KeyType))
             {
                 SpellKeys(entries, shape.Info.KeyType!);
             }
@@ -37,11 +44,11 @@ internal static partial class JsonValues
             }
 
             return node;
-        })!;
+        });
 
     /// <summary>Changes JSON for a comparison: it drops computed members, sorts sets, and gives enums as numbers.</summary>
     public static JsonNode? ToComparable(JsonNode? json, Type type) =>
-        JsonShape.Walk(json, type, static (node, shape) =>
+        JsonShape.Walk(SpellTimes(json, type), type, static (node, shape) =>
         {
             if (
                 shape.Info.Type.IsEnum
@@ -65,9 +72,7 @@ internal static partial class JsonValues
             }
             else if (node is JsonObject members)
             {
-                var computed = members.Where(one =>
-                    shape.MemberOf(one.Key) is { } known && JsonShape.IsComputed(known)
-                );
+                var computed = members.Where(one => shape.IsComputed(one.Key, members));
                 computed.ToList().ForEach(one => members.Remove(one.Key));
             }
 
@@ -140,7 +145,7 @@ internal static partial class JsonValues
             if (
                 !isStored
                 || member.IsSetNullable
-                || JsonShape.IsComputed(member)
+                || JsonShape.IsReadOnly(member)
                 || member.PropertyType == typeof(JsonElement)
             )
             {

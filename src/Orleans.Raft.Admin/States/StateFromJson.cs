@@ -23,8 +23,9 @@ internal abstract class StateFromJson
     /// <summary>The state's bytes.</summary>
     /// <param name="given">The JSON.</param>
     /// <param name="current">The bytes that are to be replaced, if there are any.</param>
+    /// <param name="isExported">Whether the JSON is from an export, which has any null that a grain has stored.</param>
     /// <exception cref="AdminException">Something would be lost, or the JSON is not a state of this type.</exception>
-    public abstract SerializedState Convert(JsonNode given, ReadOnlyMemory<byte>? current);
+    public abstract SerializedState Convert(JsonNode given, ReadOnlyMemory<byte>? current, bool isExported = false);
 
     /// <summary>Whether <see cref="Convert"/> takes a value, and makes a state of it that equals a record's.</summary>
     public abstract bool Restores(JsonElement value, RaftStateRecord record);
@@ -51,11 +52,9 @@ internal abstract class StateFromJson
         {
             try
             {
-                var payload = Convert(JsonSerializer.SerializeToNode(value)!, current: null).Payload;
+                var payload = Convert(JsonSerializer.SerializeToNode(value)!, current: null, isExported: true).Payload;
                 return payload.ToMemory().Span.SequenceEqual(record.Payload.Span)
-                    || StateComparison
-                        .FindChanged(record.GetState<T>(), _serializer.Deserialize<T>(payload), transient: [])
-                        .Count == 0;
+                    || StateComparison.AreAlike(record.GetState<T>(), _serializer.Deserialize<T>(payload));
             }
             catch (Exception)
             {
@@ -64,7 +63,7 @@ internal abstract class StateFromJson
             }
         }
 
-        public override SerializedState Convert(JsonNode given, ReadOnlyMemory<byte>? current)
+        public override SerializedState Convert(JsonNode given, ReadOnlyMemory<byte>? current, bool isExported = false)
         {
             // The JSON of such a serializer is shown as it is stored, and so it is read by that serializer.
             var isStoredAsJson = IsJson(current);
@@ -81,7 +80,12 @@ internal abstract class StateFromJson
             JsonNode? kept;
             try
             {
-                given = JsonValues.Prepare(given, typeof(T), isStoredAsJson);
+                if (!isExported)
+                {
+                    JsonValues.RequireValues(given, typeof(T), isStoredAsJson);
+                }
+
+                given = JsonValues.SpellTimes(given, typeof(T))!;
                 (payload, kept) = Store(given, isStoredAsJson);
             }
             catch (Exception exception)

@@ -87,10 +87,12 @@ internal static class StateJson
     }
 
     /// <summary>The grain's own class within JSON of Orleans' class around it; null if the JSON is not that.</summary>
-    public static JsonNode? FindContent(JsonNode given, PropertyInfo content) =>
-        given is JsonObject whole && (whole.ContainsKey("Metadata") || whole.ContainsKey("WriteVector"))
-            ? whole[content.Name]
-            : null;
+    public static JsonNode? FindContent(JsonNode given, PropertyInfo content)
+    {
+        // The grain's class may have members named State and Metadata too.
+        var sibling = content.Name is "CommittedState" ? "Metadata" : "WriteVector";
+        return given is JsonObject whole && whole.ContainsKey(sibling) ? whole[content.Name] : null;
+    }
 
     /// <summary>The state as an object of a type. Throws whatever the serializer throws.</summary>
     public static object? Deserialize(RaftStateRecord record, Type type) =>

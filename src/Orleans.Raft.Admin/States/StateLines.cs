@@ -38,6 +38,7 @@ internal sealed class StateLines(
         "value",
         "payload",
         "serializerId",
+        "version",
         "id",
         "keyKind",
         "etag",
@@ -239,12 +240,21 @@ internal sealed class StateLines(
         fields.Remove("value");
         if (stored.Content is not { } content || StateJson.FindContent(value, content) is not null)
         {
-            var whole = _classes.ConverterOf(stored.Type, writer).Convert(value, current: null);
+            var whole = _classes
+                .ConverterOf(stored.Type, writer)
+                .Convert(value, current: null, isExported: exported is not null);
             return Of(whole.SerializerId, whole.Payload);
         }
 
-        var inner = _classes.ConverterOf(content.PropertyType, writer).Convert(value, current: null);
+        var inner = _classes
+            .ConverterOf(content.PropertyType, writer)
+            .Convert(value, current: null, isExported: exported is not null);
         var state = TypedSerializer.For(content.PropertyType, writer.For(content.PropertyType)).Read(inner.Payload);
+        if (fields["version"] is { } version)
+        {
+            state = StoredClass.OfAny(stored.Type)!.WithVersion(state!, version.GetValue<int>());
+        }
+
         return StateImportRoutes.ImporterOf(services, target).RowOf(number, id.GrainId, stored, state, writer);
 
         ImportRow Of(SerializerId serializerId, ReadOnlyMemory<byte> bytes) =>

@@ -26,6 +26,10 @@ internal sealed record StateValueView(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Ambiguity { get; init; }
 
+    /// <summary>In an export: the number of an event-sourced state's events.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public int? Version { get; init; }
+
     /// <summary>The name and the time of the backup that it is from.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public object? Backup { get; init; }

@@ -33,16 +33,19 @@ public sealed class Binder
     [Id(5)]
     public DateTime Changed { get; set; }
 
+    [Id(6)]
+    public ICollection<int> Pages { get; set; } = new List<int>();
+
     /// <summary>Differs at each reading, as an age does.</summary>
     public int Age => Interlocked.Increment(ref _readings);
 }
 
-/// <summary>Stores a value that its key names. JSON can hold only the plain one.</summary>
+/// <summary>Stores a value that its key names. JSON can hold only the plain one, and the null.</summary>
 public sealed class BinderGrain([PersistentState("binder", "shop")] IPersistentState<Binder> binder)
     : Grain,
         IBinderGrain
 {
-    public static readonly string[] Kinds = ["plain", "cycle", "shared", "comparer", "local-time", "null"];
+    public static readonly string[] Kinds = ["plain", "cycle", "shared", "comparer", "local-time", "set", "null"];
 
     public Task FillAsync()
     {
@@ -53,7 +56,7 @@ public sealed class BinderGrain([PersistentState("binder", "shop")] IPersistentS
     public async Task<bool> IsAsFilledAsync()
     {
         await binder.ReadStateAsync();
-        return StateComparison.FindChanged(Create(), binder.State, transient: []).Count == 0;
+        return StateComparison.AreAlike(Create(), binder.State);
     }
 
     private Binder Create()
@@ -73,6 +76,9 @@ public sealed class BinderGrain([PersistentState("binder", "shop")] IPersistentS
                 break;
             case "local-time":
                 root.Changed = new(2026, 3, 1, 0, 0, 0, DateTimeKind.Local);
+                break;
+            case "set":
+                root.Pages = new HashSet<int>();
                 break;
             case "null":
                 root.Name = null!;

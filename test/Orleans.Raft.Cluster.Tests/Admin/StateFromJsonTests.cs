@@ -76,6 +76,7 @@ public sealed class StateFromJsonTests : IDisposable
     [InlineData("{\"Nmae\": \"a\"}", "Nmae")]
     [InlineData("{\"Stock\": {\"tea\": 1.5}}", "$.Stock.tea")]
     [InlineData("{\"Stock\": {\"tea\": 1, \"TEA\": 2}}", "not a state")]
+    [InlineData("{\"IsOpen\": true}", "$.IsOpen would not be stored")]
     [InlineData("{\"Cache\": 5}", "$.Cache is 5, and would be stored as 0")]
     public void Json_that_would_not_be_stored_as_it_is_written_is_rejected(string json, string reason) =>
         Rejects(() => Put<Shelf>(json), reason);
@@ -200,6 +201,14 @@ public sealed class StateFromJsonTests : IDisposable
         );
 
     [Fact]
+    public void A_value_for_the_view_of_a_private_field_is_not_dropped()
+    {
+        Rejects(() => Put<Coffer>("""{"Cents":500}"""), "$.Cents is 500");
+        Rejects(() => Put<Coffer>("""{"_cents":1,"Cents":500}"""), "$.Cents is 500");
+        Assert.Equal(500, Binary.Deserialize<Coffer>(Put<Coffer>("""{"_cents":500,"Euros":0}"""))!.Cents);
+    }
+
+    [Fact]
     public void Both_forms_of_a_key_are_those_of_Orleans()
     {
         var guid = Guid.Parse("0f8fad5b-d9cb-469f-a165-70867728950e");
@@ -291,4 +300,17 @@ public sealed record Rental(string Holder, decimal Fee)
     public DayOfWeek Day { get; set; }
 
     public decimal Yearly => 12 * Fee;
+}
+
+[GenerateSerializer]
+public sealed class Coffer
+{
+    [Id(0)]
+    private long _cents;
+
+    public long Cents => _cents;
+
+    public long Euros => _cents / 100;
+
+    public void Add(long cents) => _cents += cents;
 }

@@ -278,7 +278,7 @@ public sealed class StateToolTests : IDisposable
         await Task.WhenAll(binders.Values.Select(binder => binder.FillAsync()));
         var exported = (await scene.ExpectAsync("state export binder")).Output;
         var lines = exported.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonNode.Parse(line)!);
-        Assert.Equal(["plain"], lines.Where(line => line["payload"] is null).Select(line => line.Text("key")));
+        Assert.Equal(["null", "plain"], lines.Where(line => line["payload"] is null).Select(line => line.Text("key")));
 
         var feed = (await scene.ExpectAsync("state changes --provider shop")).Output.Split('\n');
         var ofBinders = feed.Where(line =>

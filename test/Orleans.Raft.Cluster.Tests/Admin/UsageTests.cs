@@ -80,6 +80,16 @@ public sealed class UsageTests
         Assert.DoesNotContain("CommittedState", shown.Output, StringComparison.Ordinal);
         await scene.Grains.GetGrain<Provider.ISumGrain>("total").Add(815);
         await scene.ExpectAsync("state get sum total", text: "\"Sum\": 815");
+
+        var line = (await scene.ExpectAsync("state export sum")).Output;
+        Assert.Contains("\"version\":1", line, StringComparison.Ordinal);
+        await scene.ExpectAsync(
+            "state import - --mode replace --yes",
+            0,
+            "1 written",
+            line.Replace("\"version\":1", "\"version\":57", StringComparison.Ordinal)
+        );
+        await scene.ExpectAsync("state export sum", text: "\"version\":57");
     }
 
     [Fact]

@@ -32,6 +32,9 @@ internal sealed class StateComparison
 
     private StateComparison(ICollection<string> transient) => _transient = transient;
 
+    // Whether a collection must keep its class.
+    private bool IsExact { get; init; }
+
     /// <summary>
     /// The members in which a copy differs, each as its class's full name and its own, such as <c>Shop.Line.Note</c>.
     /// With each comes the path of one such difference, such as <c>$.Lines[2].Note</c>.
@@ -46,9 +49,20 @@ internal sealed class StateComparison
         T copy,
         ICollection<string> transient,
         Func<string, object?, object?, bool>? isOnPurpose = null
+    ) => FindChanged(new StateComparison(transient), original, copy, isOnPurpose);
+
+    /// <summary>Whether no member differs, and each collection also has its class. A list is no set.</summary>
+    public static bool AreAlike<T>(T original, T copy) =>
+        FindChanged(new StateComparison(transient: []) { IsExact = true }, original, copy, isOnPurpose: null).Count
+        == 0;
+
+    private static SortedDictionary<string, string> FindChanged<T>(
+        StateComparison comparison,
+        T original,
+        T copy,
+        Func<string, object?, object?, bool>? isOnPurpose
     )
     {
-        var comparison = new StateComparison(transient);
         var changed = new SortedDictionary<string, string>(StringComparer.Ordinal);
         comparison._open.Enqueue((original, copy, new Place(null, "$", "the state itself")));
         while (comparison._open.TryDequeue(out var next))
@@ -165,7 +179,8 @@ internal sealed class StateComparison
         }
 
         // A member that is declared as an interface may come back as another kind of collection.
-        if (shape != copyShape && !(shape.IsCollection && copyShape.IsCollection && shape.Fields.Count == 0))
+        var mayChangeKind = !IsExact && shape.IsCollection && copyShape.IsCollection && shape.Fields.Count == 0;
+        if (shape != copyShape && !mayChangeKind)
         {
             return false;
         }

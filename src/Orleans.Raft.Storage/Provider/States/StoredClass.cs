@@ -60,6 +60,12 @@ internal abstract class StoredClass
     /// <summary>The stored object that follows another one, or none, with a new value.</summary>
     public abstract object Next(object? before, object value);
 
+    /// <summary>The number of events in an event-sourced state; null for another kind, and for a log.</summary>
+    public virtual int? VersionOf(object stored) => null;
+
+    /// <summary>A stored object with a value, and with that number if it has one.</summary>
+    public virtual object WithVersion(object value, int version) => Next(before: null, value);
+
     /// <summary>The committed value; null if there is none.</summary>
     public abstract object? ValueOf(object stored);
 
@@ -179,6 +185,11 @@ internal sealed class ViewClass<T> : StoredClass<GrainStateWithMetaData<T>>
     where T : class, new()
 {
     public override object? ValueOf(object stored) => ((GrainStateWithMetaData<T>)stored).State;
+
+    public override int? VersionOf(object stored) => ((GrainStateWithMetaData<T>)stored).GlobalVersion;
+
+    public override object WithVersion(object value, int version) =>
+        new GrainStateWithMetaData<T>((T)value) { GlobalVersion = version };
 
     protected override GrainStateWithMetaData<T> Follow(GrainStateWithMetaData<T> before, object value) =>
         new((T)value) { GlobalVersion = before.GlobalVersion + 1, WriteVector = before.WriteVector };
