@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Runtime;
-using Orleans.Serialization;
 using Orleans.Serialization.Invocation;
 
 namespace Orleans.Raft.Storage.SingleActivation;
@@ -18,17 +17,11 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
     private readonly EvictedSenders _evicted;
     private readonly DirectoryRangeGuard? _recoveries;
     private readonly IIncomingGrainCallFilter? _next;
-    private readonly DeepCopier<Response> _copier;
-    private readonly Action<Task<Response>, object?> _respond;
-
-    // Lazy: the list of filters contains this one, so the constructor cannot ask for it.
-    private readonly Lazy<bool> _isOnlyFilter;
 
     public LeaseFilter(
         SiloLease lease,
         LeasedGrains grains,
         EvictedSenders evicted,
-        DeepCopier copier,
         IServiceProvider services
     )
     {
@@ -37,10 +30,6 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
         _evicted = evicted;
         _recoveries = services.GetService<DirectoryRangeGuard>();
         _next = services.GetService<Next>()?.Filter;
-        _copier = copier.GetCopier<Response>();
-        _respond = (call, context) =>
-            ((IIncomingGrainCallContext)context!).Response = CopyIfMutable(call.GetAwaiter().GetResult());
-        _isOnlyFilter = new Lazy<bool>(() => services.GetServices<IIncomingGrainCallFilter>().Count() == 1);
     }
 
     /// <summary>Whether a call is a timer's tick. A refusal would stop its timer for good.</summary>
@@ -72,45 +61,8 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
         await ContinueAsync(context).ConfigureAwait(true);
     }
 
-    private Task ContinueAsync(IIncomingGrainCallContext context)
-    {
-        if (_next is not null)
-        {
-            return _next.Invoke(context);
-        }
-
-        var isLast = _isOnlyFilter.Value && context.Grain is not IIncomingGrainCallFilter;
-        return isLast ? InvokeMethodAsync(context) : context.Invoke();
-    }
-
-    // Invokes the method directly, as Orleans does in a silo without filters. context.Invoke() would add an async
-    // method and copy every response, which together cost 3 % of an empty call within a silo.
-    private Task InvokeMethodAsync(IIncomingGrainCallContext context)
-    {
-        var call = context.Request.Invoke();
-        if (call.IsCompletedSuccessfully)
-        {
-            context.Response = CopyIfMutable(call.Result);
-            return Task.CompletedTask;
-        }
-
-        // The continuation runs in the grain's turn, so no other call changes the result before it is copied. An await
-        // would do the same but cost 3 % more.
-        return call.AsTask()
-            .ContinueWith(
-                _respond,
-                context,
-                CancellationToken.None,
-                TaskContinuationOptions.ExecuteSynchronously,
-                TaskScheduler.Current
-            );
-    }
-
-    private Response CopyIfMutable(Response response) =>
-        response is CompletedResponse
-        || (response.GetSimpleResultType() is { } type && (type.IsPrimitive || type == typeof(string)))
-            ? response
-            : _copier.Copy(response)!;
+    private Task ContinueAsync(IIncomingGrainCallContext context) =>
+        _next is null ? context.Invoke() : _next.Invoke(context);
 
     /// <summary>
     /// The storage's filter for calls of grains. This filter calls it directly, because each registered filter adds an
