@@ -65,7 +65,10 @@ internal static class DefaultDirectory
         // If the application has added the distributed directory under a name, that registration starts it.
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
             IsUsed(provider) && services.Count(one => one.ServiceType == directory) == 1
-                ? (ILifecycleParticipant<ISiloLifecycle>)provider.GetRequiredService(directory)
+                ? new BriefHandOver(
+                    (ILifecycleParticipant<ISiloLifecycle>)provider.GetRequiredService(directory),
+                    SiloTime.Of(provider)
+                )
                 : Clustering.IdleService.Instance
         );
 

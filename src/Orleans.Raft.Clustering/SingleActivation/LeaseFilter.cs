@@ -18,12 +18,7 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
     private readonly DirectoryRangeGuard? _recoveries;
     private readonly IIncomingGrainCallFilter? _next;
 
-    public LeaseFilter(
-        SiloLease lease,
-        LeasedGrains grains,
-        EvictedSenders evicted,
-        IServiceProvider services
-    )
+    public LeaseFilter(SiloLease lease, LeasedGrains grains, EvictedSenders evicted, IServiceProvider services)
     {
         _lease = lease;
         _grains = grains;

@@ -27,6 +27,7 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _confirmed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _isMember;
+    private bool _hasSeenUnleased;
     private Task _keeping = Task.CompletedTask;
 
     /// <summary>Creates a keeper that does nothing yet.</summary>
@@ -59,6 +60,9 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
         _time = time;
         _logger = logger;
     }
+
+    /// <summary>Is called when the last silo without a lease has died, as at the end of an upgrade.</summary>
+    public Action? OnAllLeased { get; init; }
 
     /// <summary>Time between two questions.</summary>
     public static TimeSpan Pause(TimeSpan lease) =>
@@ -132,6 +136,13 @@ internal sealed partial class LeaseKeeper : ILifecycleParticipant<ISiloLifecycle
 
         // Before the lease is extended: a silo with a lease refuses the silos that were evicted before it began.
         _evicted.Set(from silo in silos where silo.LeaseRecord.IsDeclaredDead select silo.Silo);
+        var hasUnleased = silos.Any(static silo => !silo.LeaseRecord.HasLease && silo.Status is not SiloStatus.Dead);
+        if (_hasSeenUnleased && !hasUnleased)
+        {
+            OnAllLeased?.Invoke();
+        }
+
+        _hasSeenUnleased = hasUnleased;
         var own = silos.FirstOrDefault(silo => silo.Silo == _silo);
         _isMember |= own is not null;
         if (own is null && _isMember)

@@ -108,7 +108,10 @@ internal static class LeaseRegistration
             provider.Self(),
             SiloTime.Of(provider),
             provider.GetRequiredService<ILogger<LeaseKeeper>>()
-        ));
+        )
+        {
+            OnAllLeased = provider.GetRequiredService<LeasedGrains>().DeactivateAll,
+        });
     }
 
     /// <summary>Whether Orleans uses Raft's membership table, perhaps through a decorator of the application.</summary>

@@ -29,6 +29,18 @@ internal sealed class LeasedGrains(SiloLease lease, RunningActivations activatio
     /// <exception cref="RaftUnavailableException">The lease was not renewed in time.</exception>
     public Task AdmitAsync(IGrainContext grain) => MayRun(grain) ? Task.CompletedTask : lease.HoldAsync();
 
+    /// <summary>
+    /// Ends the activations that need the lease. A silo without a lease has Orleans' other directory, which loses the
+    /// entries of grains on this silo. Each of them may therefore have a second activation that has written since.
+    /// </summary>
+    public void DeactivateAll()
+    {
+        foreach (var grain in activations.All.Where(NeedsLease))
+        {
+            grain.Deactivate(new(DeactivationReasonCode.RuntimeRequested, "All silos now have single activation."));
+        }
+    }
+
     /// <inheritdoc/>
     public void Cover(GrainId grain)
     {

@@ -14,6 +14,8 @@ internal sealed class RunningActivations(Func<GrainId, IGrainContext?>? find)
 {
     private readonly ConcurrentDictionary<IGrainContext, Entry> _running = new(ReferenceEqualityComparer.Instance);
 
+    public IEnumerable<IGrainContext> All => _running.Keys;
+
     /// <summary>The activation to which this silo delivers a grain's calls; null if there is none.</summary>
     public IGrainContext? Find(GrainId grain) => find?.Invoke(grain);
 
