@@ -30,6 +30,9 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     private volatile JournalExtent? _seen;
 
     /// <inheritdoc/>
+    /// <summary>Waits until a write may be acknowledged to the journal's grain; null if it has none.</summary>
+    public Func<Task>? ConfirmWrite { get; init; }
+
     public bool IsCompactionRequested =>
         _seen is { } seen
         && (seen.Appends >= ManyAppends || seen.Bytes > ManyBytes)
@@ -364,6 +367,10 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
                     cancellationToken
                 )
                 : await Rows.ProposeAsync(command, cancellationToken);
+            if (ConfirmWrite is not null)
+            {
+                await ConfirmWrite();
+            }
         }
         catch (Exception exception) when ((isRepeated || exception is not RaftException) && !write.Expected.IsEmpty)
         {

@@ -38,9 +38,11 @@ internal sealed class RaftJournalStorage(
             throw new ArgumentException("The journal id must not be the default value.", nameof(journalId));
         }
 
-        if (services.GetService<IGrainContextAccessor>()?.GrainContext is { } grain)
+        var leases = services.GetService<IGrainLeases>();
+        if (leases is not null && services.GetService<IGrainContextAccessor>()?.GrainContext is { GrainId: var grain })
         {
-            services.GetService<IGrainLeases>()?.Cover(grain.GrainId);
+            leases.Cover(grain);
+            return new RaftJournal(this, journalId.Value) { ConfirmWrite = () => leases.ConfirmWriteAsync(grain) };
         }
 
         return new RaftJournal(this, journalId.Value);

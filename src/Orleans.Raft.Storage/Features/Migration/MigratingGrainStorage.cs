@@ -77,6 +77,8 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
 
     private async Task RunAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
+        // The grain may stay active until its state is in Raft, without another call of the storage.
+        raft.Seams.Leases?.Cover(call.Id.GrainId);
         if (call.Operation is Operation.Read && migration.Traces.OnRead<T>(call.Id))
         {
             call.State.RecordExists = false;
