@@ -245,7 +245,7 @@ internal sealed partial class FailedChanges(IGrainContext activation)
                     throw;
                 }
 
-                Report(failure, "It has read the state again before its first call.");
+                Report(failure, "It has read the state again, so references into the former State are outdated.");
                 OnStored(state);
             }
         }
