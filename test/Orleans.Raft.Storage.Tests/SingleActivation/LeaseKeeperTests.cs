@@ -19,6 +19,7 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
     private readonly SiloLifecycleSubject _silo = new(NullLogger<SiloLifecycleSubject>.Instance);
     private readonly SiloLease _lease = SiloLeaseTests.Lease(TimeProvider.System, TimeSpan.FromMilliseconds(200));
     private readonly Cluster _cluster = new();
+    private int _allLeased;
 
     public LeaseKeeperTests() =>
         new LeaseKeeper(
@@ -30,7 +31,10 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
             Self,
             TimeProvider.System,
             NullLogger<LeaseKeeper>.Instance
-        ).Participate(_silo);
+        )
+        {
+            OnAllLeased = () => _allLeased++,
+        }.Participate(_silo);
 
     public Task InitializeAsync() => Task.CompletedTask;
 
@@ -67,6 +71,21 @@ public sealed class LeaseKeeperTests : IAsyncLifetime
         // The questions go on although Orleans' read never ends.
         await AnsweredAsync();
         Assert.Equal(isTold, _cluster.IsRefreshed);
+    }
+
+    [Fact]
+    public async Task Grains_are_deactivated_once_when_the_last_silo_without_a_lease_has_died()
+    {
+        var unleased = new MembershipLeaseRow(Other.ToParsableString(), SiloStatus.ShuttingDown, default);
+        _cluster.Rows = [Own, unleased];
+        await _silo.OnStart(CancellationToken.None);
+        await AnsweredAsync();
+        Assert.Equal(0, _allLeased);
+
+        _cluster.Rows = [Own, unleased with { Status = SiloStatus.Dead }];
+        await AnsweredAsync();
+        await AnsweredAsync();
+        Assert.Equal(1, _allLeased);
     }
 
     // The keeper is done with an answer when it asks the next question.
