@@ -2,8 +2,12 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Runtime;
 using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.GrainDirectory;
 using Orleans.Hosting;
 using Orleans.Raft.Benchmarks.Providers;
+using Orleans.Raft.Storage.SingleActivation;
+using Orleans.Runtime;
 using StackExchange.Redis;
 
 namespace Orleans.Raft.Benchmarks.SingleActivation;
@@ -11,7 +15,7 @@ namespace Orleans.Raft.Benchmarks.SingleActivation;
 /// <summary>
 /// What single activation costs where nothing fails: calls of active grains, and first calls, which activate them.
 /// Three silos with it and three with each of Orleans' directories take turns. All are in one process: the code that
-/// two processes compile differs by more than the cost. A second cluster with the defaults shows the noise.
+/// two processes compile differs by more than the cost. A second cluster without it shows the noise.
 /// </summary>
 internal sealed class ActivationBenchmark : IBenchmark
 {
@@ -40,7 +44,7 @@ internal sealed class ActivationBenchmark : IBenchmark
     public int MostRoundTrips => 0;
 
     public string Description =>
-        "grain calls and activations a second with and without UseRaftSingleActivation "
+        "grain calls and activations a second with and without single activation "
         + "[--loads client,any,near,yield,new]";
 
     public async Task<string> RunAsync(BenchmarkArguments arguments)
@@ -48,7 +52,7 @@ internal sealed class ActivationBenchmark : IBenchmark
         var wanted = arguments.Option("--loads")?.Split(',');
         var loads = Array.FindAll(Loads, load => wanted?.Contains(load.Load) ?? true);
         await using var redis = await StartRedisAsync(arguments.DataDirectory);
-        string[] kinds = ["default", "again", "single", .. redis is null ? [] : (string[])["redis"]];
+        string[] kinds = ["none", "again", "default", "single", .. redis is null ? [] : (string[])["redis"]];
         var rates = Array.ConvertAll(loads, _ => Array.ConvertAll(kinds, static _ => new List<double[]>()));
         var (time, start) = (Stopwatch.StartNew(), 0);
         for (; start < 2 || time.Elapsed.TotalSeconds < (arguments.Seconds ?? DefaultSeconds); start++)
@@ -82,7 +86,8 @@ internal sealed class ActivationBenchmark : IBenchmark
             $"""
             ## Single activation
 
-            Empty calls a second of {ActivationCluster.Callers} callers: with Orleans' defaults, with them again, with
+            Empty calls a second of {ActivationCluster.Callers} callers: without leases and with Orleans' default
+            directory, the same again, with the defaults of Raft clustering, with
             `UseRaftSingleActivation`, and with Orleans' Redis directory (one server, without a disk). Ratios are means
             of {start} starts of the clusters, ± their standard error. Garbage collection is charged by the byte.
 
@@ -103,15 +108,33 @@ internal sealed class ActivationBenchmark : IBenchmark
     {
         switch (kind)
         {
+            case "none" or "again":
+                RemoveLease(silo.Services);
+                break;
             case "single":
                 silo.UseRaftSingleActivation();
                 break;
             case "redis":
+                RemoveLease(silo.Services);
                 silo.UseRedisGrainDirectoryAsDefault(options =>
                     options.ConfigurationOptions = ConfigurationOptions.Parse($"127.0.0.1:{redis}")
                 );
                 break;
         }
+    }
+
+    private static void RemoveLease(IServiceCollection services)
+    {
+        var parts = services.Where(static service =>
+            service.IsKeyedService
+                ? service.ServiceType == typeof(IGrainDirectory)
+                : service.ImplementationType == typeof(LeaseFilter)
+                    || (
+                        service.ServiceType == typeof(IConfigureGrainContextProvider)
+                        && service.ImplementationFactory?.Method.Module == typeof(LeaseFilter).Module
+                    )
+        );
+        parts.ToList().ForEach(part => services.Remove(part));
     }
 
     private static async Task<ServerProcess?> StartRedisAsync(string data)
