@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text.Json;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
