@@ -41,7 +41,7 @@ public sealed class OneActivationTests : IAsyncLifetime
         await StartAsync(0, silo => _gate.AddToDefault(
                 silo.AddIncomingGrainCallFilter(call =>
                 {
-                    Interlocked.Add(ref seen, call.Grain is PurseGrain ? 1 : 0);
+                    Interlocked.Add(ref seen, call.Grain is LeasedPurseGrain ? 1 : 0);
                     return call.Invoke();
                 })
             ));

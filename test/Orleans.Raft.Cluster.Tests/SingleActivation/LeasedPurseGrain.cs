@@ -22,7 +22,7 @@ public sealed class Purse
 }
 
 [PreferLocalPlacement]
-public sealed class PurseGrain(
+public sealed class LeasedPurseGrain(
     [PersistentState("purse")] IPersistentState<Purse> purse,
     HeldGrain.Hold hold,
     ILocalSiloDetails silo
