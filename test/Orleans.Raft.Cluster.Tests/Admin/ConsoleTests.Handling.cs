@@ -51,7 +51,7 @@ public sealed partial class ConsoleTests
         await SignInAsync(browser, scene);
 
         await OpenAsync(browser, "usage", "Load by grain type");
-        await WaitAsync(browser, "main", "100256");
+        await WaitAsync(browser, "main", "256100");
         await OpenAsync(browser, "groups?id=shop/0", "Split…");
         await PressAsync(browser, "Split…");
         await browser.EvaluateAsync("history.back()");
