@@ -167,6 +167,7 @@ public sealed partial class PackageTests
             Console.WriteLine($"{clustering}, {reminders}");
             await host.StopAsync();
             """;
+        Directory.Delete(Path.Combine(project, "raft-data"), recursive: true);
         var (_, program) = await ReadQuickStartAsync();
         await File.WriteAllTextAsync(
             Path.Combine(project, "Program.cs"),
