@@ -52,7 +52,6 @@ public sealed partial class RemedyTests
         "PortKeys.cs",
         // The refusals of what a person has typed.
         "TypedGrainType.cs",
-        "TypedKey.cs",
         // Advice that is no part of the verdict.
         "Checklist.cs",
         // Exceptions for grains.
