@@ -99,6 +99,7 @@ internal static class SiloServices
         {
             return service.ServiceType != typeof(IIncomingGrainCallFilter)
                 && service.ServiceType != typeof(IGrainLeases)
+                && service.ServiceType != typeof(IReminderService)
                 && service.ServiceType != typeof(IOutgoingGrainCallFilter);
         }
 
