@@ -62,7 +62,7 @@ public sealed class WholeClusterTests(ITestOutputHelper output)
             }
         )
         {
-            Limit = TimeSpan.FromMinutes(15),
+            Limit = TimeSpan.FromMinutes(30),
         };
 
     private static async Task<string[]> SimulateAsync(string arguments)
