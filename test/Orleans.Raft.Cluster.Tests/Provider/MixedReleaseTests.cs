@@ -25,6 +25,27 @@ public sealed class MixedReleaseTests : ReleaseScene
     private const int Many = 10_500;
 
     [Fact]
+    public async Task A_write_that_the_way_back_would_lose_names_the_conversion_and_its_next_step()
+    {
+        await DeployAsync(typeof(EuroPurseGrain), options =>
+            options.AddConversion<PurseClass, EuroPurse>(
+                static purse => new() { Euros = purse.Cents / 100m },
+                static purse => new() { Cents = 100 * (int)purse.Euros }
+            )
+        );
+        await PurseOn(0).PayInAsync(500);
+
+        var error = await Assert.ThrowsAnyAsync<Exception>(() => PurseOn(0).PayInAsync(1));
+
+        Assert.Contains(
+            $"conversion back from {typeof(EuroPurse)} to {typeof(PurseClass)} would lose or change {typeof(EuroPurse)}.Euros",
+            $"{error}"
+        );
+        Assert.Contains("deploy AddConversion without 'back'", $"{error}");
+        Assert.DoesNotContain("TransientMembers", $"{error}");
+    }
+
+    [Fact]
     public async Task A_conversion_takes_two_rolling_deployments_under_load()
     {
         const int Writers = 8;

@@ -1,5 +1,6 @@
 using System.Reflection;
 using System.Runtime.Loader;
+using System.Text;
 using System.Text.RegularExpressions;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
@@ -199,15 +200,19 @@ internal sealed class Deployments(int number, char serializer)
         var (release, kind) = (compiled.With(serializer, number), compiled.KindOf(number));
         var writer = release.Serializers.Writer!;
         var bytes = TypedSerializer.For(kind.Stored, writer).Write(state);
-        var values = _values[release] = _values.GetValueOrDefault(release)
-            ?? new(release.ContractOf(writer), release.Shapes, []);
+        var values = _values[release] = _values.GetValueOrDefault(release) ?? new(release.ContractOf(writer), []);
         var find = typeof(ValueCheck).GetMethod(nameof(ValueCheck.FindLost))!.MakeGenericMethod(kind.Stored);
         object? lost;
         try
         {
             lost = find.Invoke(values, [state, writer, new BinaryData(bytes)]);
         }
-        catch (TargetInvocationException failure) when (failure.InnerException is System.Text.Json.JsonException)
+        catch (TargetInvocationException failure)
+            when (failure.InnerException
+                    is System.Text.Json.JsonException
+                        or Newtonsoft.Json.JsonException
+                        or InvalidCastException
+            )
         {
             // The payload can't be read, which fails a write too.
             return false;
@@ -219,10 +224,22 @@ internal sealed class Deployments(int number, char serializer)
         return lost is null;
     }
 
-    public object Read(CompiledRelease compiled, int at) =>
-        TypedSerializer
-            .For(compiled.KindOf(number).Stored, compiled.With(serializer, number).Serializers.Writer!)
-            .Read(Stored[at].Bytes)!;
+    /// <summary>Null if the serializer rejects the state, as System.Text.Json does with a cycle.</summary>
+    public ReadOnlyMemory<byte>? TrySerialize(CompiledRelease compiled, object state)
+    {
+        try
+        {
+            return SerializerOf(compiled).Write(state);
+        }
+        catch (Exception failure) when (failure is System.Text.Json.JsonException or EncoderFallbackException)
+        {
+            return default(ReadOnlyMemory<byte>?);
+        }
+    }
+
+    public object Read(CompiledRelease compiled, int at) => Read(compiled, Stored[at].Bytes);
+
+    public object Read(CompiledRelease compiled, ReadOnlyMemory<byte> payload) => SerializerOf(compiled).Read(payload)!;
 
     public KindView ViewOf(CompiledRelease compiled) =>
         new(compiled.With(serializer, number), compiled.KindOf(number), _history);
@@ -239,4 +256,7 @@ internal sealed class Deployments(int number, char serializer)
             : Stored[at];
         return [.. kept.Lost.Select(static one => one.Place.Split('.')[^1])];
     }
+
+    private TypedSerializer SerializerOf(CompiledRelease compiled) =>
+        TypedSerializer.For(compiled.KindOf(number).Stored, compiled.With(serializer, number).Serializers.Writer!);
 }

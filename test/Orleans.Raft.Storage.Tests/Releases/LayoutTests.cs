@@ -53,6 +53,11 @@ public sealed class LayoutTests
             public D ConvertToSurrogate(in X x) => new() { A = x.A }; }
         """;
 
+    private const string GeneratedByTool = """
+        [G] class S { [System.CodeDom.Compiler.GeneratedCode("tool", null)] [0] int V {;}
+            string _unknown; public S Set() { _unknown = "x"; return this; } }
+        """;
+
     private static readonly Case[] Cases =
     [
         new("same", "+++", Paid, Cents, Cents),
@@ -335,6 +340,38 @@ public sealed class LayoutTests
             Holding("Id") + TypedId("v.V"),
             Holding("Id") + TypedId("v.V * 2").Replace("r.GetInt32()", "r.GetInt32() / 2")
         ),
+        new(
+            "parameters with their own getters, swapped",
+            "-++",
+            """new("ann", "bob")""",
+            Route("string From, string To"),
+            Route("string To, string From")
+        ),
+        new(
+            "parameters with their own transient fields, swapped",
+            "-++",
+            """new("ann", "bob")""",
+            Route("string From, string To", "[NonSerialized]"),
+            Route("string To, string From", "[NonSerialized]")
+        ),
+        new(
+            "bytes with another id",
+            "-..",
+            "new() { V = new byte[] { 1, 2 } }",
+            Holding("ReadOnlyMemory<byte>"),
+            Holding("ReadOnlyMemory<byte>").Replace("[0]", "[1]")
+        ),
+        new(
+            "zero bytes with another id",
+            "-..",
+            "new() { V = new byte[2] }",
+            Holding("ReadOnlyMemory<byte>"),
+            Holding("ReadOnlyMemory<byte>").Replace("[0]", "[1]")
+        ),
+        new("class that omits zeros", "..w", "new() { Days = 0 }", Omitting(30) + Before("new() { Days = 3 }")),
+        new("class that omits zeros, with an initial value", "..-", "new()", Omitting(0), Omitting(30)),
+        new("generated member that is not stored", "+++", "new() { V = 5 }", GeneratedByTool),
+        new("generated member with a value", "www", "new S().Set()", GeneratedByTool),
         new("forgotten id", "-++", Paid, Cents, Cents.Replace("[1]", "public")),
         new(
             "transient member",
@@ -1041,6 +1078,18 @@ public sealed class LayoutTests
     }
 
     private static string Holding(string type) => $"[G] class S {{ [0] {type} V {{;}} }}";
+
+    private static string Route(string parameters, string attribute = "") =>
+        $$"""
+            [G] record S({{parameters}}) {
+                {{attribute}} readonly string _from = From; {{attribute}} readonly string _to = To;
+                public string From { get => _from; init => _from = value.Trim(); }
+                public string To { get => _to; init => _to = value.Trim(); } }
+            """;
+
+    private static string Omitting(int initial) =>
+        "[Sj.JsonIgnore(Condition = Sj.JsonIgnoreCondition.WhenWritingDefault)] "
+        + $"[G] class S {{ [0] int Days {{;}} = {initial}; }}";
 
     private static string Hooked(string members, string code) => $"[G] class S {{ {members} {Hook} {{ {code}; }} }}";
 

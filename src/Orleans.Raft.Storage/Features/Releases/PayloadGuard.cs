@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
+using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Releases;
 
@@ -59,8 +60,7 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     {
         var values = _values.GetOrAdd(
             writer.SerializerId,
-            static (_, one) =>
-                new(one.release.ContractOf(one.writer), one.release.Shapes, one.release.Options.TransientMembers),
+            static (_, one) => new(one.release.ContractOf(one.writer), one.release.Options.TransientMembers),
             (release, writer)
         );
         SortedDictionary<string, string>? lost;
@@ -72,22 +72,37 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         {
             throw new RaftException(
                 $"State {id} was not written, because {writer.SerializerId} could not read it back: "
-                    + $"{exception.Message}",
+                    + $"{exception.Message} {ContentRemedyOf(writer)}",
                 exception
             );
         }
 
-        if (lost is not null)
+        if (lost is null)
         {
+            return;
+        }
+
+        if (writer.Version != StateVersions.Of<T>() && values.FindLostByConversion(state, writer) is { } dropped)
+        {
+            var earlier = StateVersions.ClassIn(writer.Conversions.ClassOf(typeof(T), writer.Version)!);
             throw new RaftException(
-                $"State {id} was not written, because {writer.SerializerId} would lose or change "
-                    + $"{string.Join(", ", lost.Select(static one => $"{one.Key} (at {one.Value})"))}. "
-                    + "Make the serializer store that, as by [Id(…)], a public setter or [JsonDerivedType], "
-                    + "and give no member an initial value whose 0 or null it omits. "
-                    + "If a member is not meant to be stored, add its name to "
-                    + $"RaftGrainStorageOptions.{nameof(IReleaseOptions.TransientMembers)}."
+                $"State {id} was not written, because the conversion back from {StateVersions.ClassIn(typeof(T))} "
+                    + $"to {earlier} would lose or change {Listed(dropped)}. When all silos run this release, deploy "
+                    + $"AddConversion without 'back'. "
+                    + "Until then, store only values that the earlier class can hold."
             );
         }
+
+        throw new RaftException(
+            $"State {id} was not written, because {writer.SerializerId} would lose or change {Listed(lost)}. "
+                + "Make the serializer store that, as by [Id(…)], a public setter or [JsonDerivedType], "
+                + $"and give no member an initial value whose 0 or null it omits. {ContentRemedyOf(writer)} "
+                + "If a member is not meant to be stored, add its name to "
+                + $"RaftGrainStorageOptions.{nameof(IReleaseOptions.TransientMembers)}."
+        );
+
+        static string Listed(SortedDictionary<string, string> members) =>
+            string.Join(", ", members.Select(static one => $"{one.Key} (at {one.Value})"));
     }
 
     /// <inheritdoc/>
@@ -185,6 +200,17 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
             );
         }
     }
+
+    private static string ContentRemedyOf(StateSerializer writer) =>
+        writer.Serializer switch
+        {
+            JsonGrainStorageSerializer => "Orleans' JSON can't store more than 64 levels, keys such as $type or $id, a "
+                + "text that looks like a date in a member of the type object, or half a surrogate pair. "
+                + "Reject such input, or use the binary serializer.",
+            OrleansGrainStorageSerializer => "A text must not have half a surrogate pair, and two members must not "
+                + "share a Stack<T>.",
+            _ => "A text must not have half a surrogate pair.",
+        };
 
     private static string HowToAccept(Change[] changes) =>
         string.Join(" and ", changes.Select(static one => $"'orleans-raft state accept-loss \"{one.Id}\"'"));

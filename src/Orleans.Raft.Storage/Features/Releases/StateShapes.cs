@@ -1,3 +1,4 @@
+using System.CodeDom.Compiler;
 using System.Collections;
 using System.Collections.Concurrent;
 using System.Reflection;
@@ -107,6 +108,20 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
         && !type.IsAssignableTo(typeof(Exception))
         && !type.IsAssignableTo(typeof(Serialization.Invocation.IInvokable))
         && !OwnAssemblies.Contains(type.Assembly);
+
+    /// <summary>Whether a type is of a library that does not know Orleans, or a tool or F# has generated its members.</summary>
+    public static bool IsOfLibrary(Type type) =>
+        !Array.Exists(type.Assembly.GetReferencedAssemblies(), static one =>
+            $"{one.Name}".StartsWith(nameof(Orleans), StringComparison.Ordinal)
+        )
+        || DeclaredStates
+            .BasesOf(type)
+            .Prepend(type)
+            .SelectMany(static one => one.CustomAttributes)
+            .Any(static one => one.AttributeType.Name is "CompilationMappingAttribute")
+        || Array.Exists(type.GetProperties(StateComparison.Own), static one =>
+            one.IsDefined(typeof(GeneratedCodeAttribute))
+        );
 
     /// <summary>False if an attribute or an option says that a field is transient.</summary>
     public bool IsMeantToBeStored(FieldInfo field) =>

@@ -9,6 +9,19 @@ using Newtonsoft.Json.Linq;
 
 namespace Orleans.Raft.Storage.States;
 
+/// <summary>Says which differences do not count. Members are named as in <c>Shop.Line.Note</c>.</summary>
+internal interface IComparisonRules
+{
+    /// <summary>Is told of an object's class before it is asked about that object's members.</summary>
+    void Explore(Type type);
+
+    /// <summary>Whether a member is not compared.</summary>
+    bool IsTransient(string member);
+
+    /// <summary>Whether a value in a member may have become another.</summary>
+    bool IsOnPurpose(string member, object? original, object? copy);
+}
+
 /// <summary>Finds the members of a state that a round trip through a serializer has lost or changed.</summary>
 /// <remarks>
 /// A serializer skips the members that it does not know of, and reports nothing. So the comparison asks no serializer.
@@ -28,9 +41,10 @@ internal sealed class StateComparison
     private readonly Queue<(object? Original, object? Copy, Place Place)> _open = new();
     private readonly HashSet<Pair> _seen = [];
     private readonly Dictionary<object, object?> _copies = new(ReferenceEqualityComparer.Instance);
-    private readonly ICollection<string> _transient;
 
-    private StateComparison(ICollection<string> transient) => _transient = transient;
+    private ICollection<string> Transient { get; init; } = [];
+
+    private IComparisonRules? Rules { get; init; }
 
     // Whether a collection must keep its class.
     private bool IsExact { get; init; }
@@ -42,48 +56,18 @@ internal sealed class StateComparison
     /// <param name="original">The state.</param>
     /// <param name="copy">What was read back.</param>
     /// <param name="transient">Members that are not compared, named in the same way.</param>
-    /// <param name="isOnPurpose">Whether a value in a member may have become another. With it, two members may also get
-    /// a copy each of an object that they have shared.</param>
-    public static SortedDictionary<string, string> FindChanged<T>(
-        T original,
-        T copy,
-        ICollection<string> transient,
-        Func<string, object?, object?, bool>? isOnPurpose = null
-    ) => FindChanged(new StateComparison(transient), original, copy, isOnPurpose);
+    public static SortedDictionary<string, string> FindChanged<T>(T original, T copy, ICollection<string> transient) =>
+        new StateComparison { Transient = transient }.Run(original, copy);
+
+    /// <summary>The same by rules. Two members may then get a copy each of an object that they have shared.</summary>
+    public static SortedDictionary<string, string> FindChangedBy<T>(IComparisonRules rules, T original, T copy) =>
+        new StateComparison { Rules = rules }.Run(original, copy);
 
     /// <summary>Whether no member differs, and each collection also has its class. A list is no set.</summary>
     public static bool AreAlike<T>(T original, T copy) =>
-        FindChanged(new StateComparison(transient: []) { IsExact = true }, original, copy, isOnPurpose: null).Count
-        == 0;
-
-    private static SortedDictionary<string, string> FindChanged<T>(
-        StateComparison comparison,
-        T original,
-        T copy,
-        Func<string, object?, object?, bool>? isOnPurpose
-    )
-    {
-        var changed = new SortedDictionary<string, string>(StringComparer.Ordinal);
-        comparison._open.Enqueue((original, copy, new Place(null, "$", "the state itself")));
-        while (comparison._open.TryDequeue(out var next))
-        {
-            var remark =
-                !comparison.MayMatch(Present(next.Original), Present(next.Copy), next.Place) ? ""
-                : isOnPurpose is null && comparison.IsNoLongerShared(next.Original, next.Copy)
-                    ? ", an object that it shares with another member"
-                : null;
-            if (
-                remark is not null
-                && !changed.ContainsKey(next.Place.Member)
-                && isOnPurpose?.Invoke(next.Place.Member, next.Original, next.Copy) is not true
-            )
-            {
-                changed[next.Place.Member] = next.Place.Path + remark;
-            }
-        }
-
-        return changed;
-    }
+        new StateComparison { IsExact = true }
+            .Run(original, copy)
+            .Count == 0;
 
     /// <summary>The name under which a field is reported.</summary>
     public static string FullNameOf(FieldInfo field) => $"{NameOf(field.DeclaringType!)}.{NameOf(field)}";
@@ -123,7 +107,7 @@ internal sealed class StateComparison
         };
 
     /// <summary>Null for the default. Strings are equal by default exactly if they are equal ordinally.</summary>
-    public static object? ComparerOf(object collection) =>
+    private static object? ComparerOf(object collection) =>
         ShapeOf(collection.GetType()).Comparer?.GetValue(collection) is { } comparer
         && comparer != StringComparer.Ordinal
         && (comparer is StringComparer || !IsOfDotNet(comparer.GetType()))
@@ -147,6 +131,38 @@ internal sealed class StateComparison
     }
 
     private static Shape ShapeOf(Type type) => Shapes.GetOrAdd(type, static type => new Shape(type));
+
+    private SortedDictionary<string, string> Run(object? original, object? copy)
+    {
+        var changed = new SortedDictionary<string, string>(StringComparer.Ordinal);
+        _open.Enqueue((original, copy, new Place(null, "$", "the state itself")));
+        while (_open.TryDequeue(out var next))
+        {
+            var place = next.Place;
+            if (!MayMatch(Present(next.Original), Present(next.Copy), place))
+            {
+                if (
+                    !changed.ContainsKey(place.Member)
+                    && Rules?.IsOnPurpose(place.Member, next.Original, next.Copy) is not true
+                )
+                {
+                    changed[place.Member] = place.Path;
+                }
+            }
+            else if (Rules is null && IsNoLongerShared(next.Original, next.Copy) && !changed.ContainsKey(place.Member))
+            {
+                changed[place.Member] = $"{place.Path}, an object that it shares with another member";
+            }
+        }
+
+        return changed;
+    }
+
+    // Most values of a state are equal numbers and texts, which need no place in the queue.
+    private static bool AreSamePlainValue(object? original, object? copy) =>
+        original is null
+            ? copy is null
+            : original is string or int or long or bool or double or decimal or Guid && original.Equals(copy);
 
     // False if the two differ in themselves. Their parts are queued.
     private bool MayMatch(object? original, object? copy, Place place)
@@ -190,15 +206,24 @@ internal sealed class StateComparison
             return true;
         }
 
-        foreach (var (field, name) in shape.Fields.Where(one => one.Name is null || !_transient.Contains(one.Name)))
+        if (shape.Fields.Count > 0)
         {
-            _open.Enqueue(
-                (
-                    field.GetValue(original),
-                    field.GetValue(copy),
-                    new Place(place, $".{NameOf(field)}", name ?? place.Member)
-                )
-            );
+            Rules?.Explore(original.GetType());
+        }
+
+        foreach (var (field, name, step) in shape.Fields)
+        {
+            if (name is not null && (Rules?.IsTransient(name) ?? Transient.Contains(name)))
+            {
+                continue;
+            }
+
+            var one = field.GetValue(original);
+            var other = field.GetValue(copy);
+            if (!AreSamePlainValue(one, other))
+            {
+                _open.Enqueue((one, other, new Place(place, step, name ?? place.Member)));
+            }
         }
 
         return !shape.IsCollection || ItemsMayMatch((IEnumerable)original, (IEnumerable)copy, shape.IsUnordered, place);
@@ -220,7 +245,7 @@ internal sealed class StateComparison
             return false;
         }
 
-        if (isUnordered)
+        if (isUnordered && !items.Zip(copies).All(static one => Equals(one.First.Key, one.Second.Key)))
         {
             // Items with equal keys belong together. Those whose keys have no equality are paired in their order.
             var places = items.Index().ToLookup(static one => one.Item.Key, static one => one.Index);
@@ -232,12 +257,24 @@ internal sealed class StateComparison
             copies = [.. copies.OrderBy(one => places.Contains(one.Key) ? places[one.Key].First() : Next(unplaced))];
         }
 
-        _open.Enqueue((ComparerOf(original), ComparerOf(copy), new Place(place, ", its comparer", place.Member)));
+        if (isUnordered)
+        {
+            _open.Enqueue((ComparerOf(original), ComparerOf(copy), new Place(place, ", its comparer", place.Member)));
+        }
+
         for (var index = 0; index < items.Count; index++)
         {
-            var item = new Place(place, $"[{index}]", place.Member);
-            _open.Enqueue((items[index].Key, copies[index].Key, item));
-            _open.Enqueue((items[index].Value, copies[index].Value, item));
+            var one = items[index];
+            var other = copies[index];
+            if (!AreSamePlainValue(one.Key, other.Key))
+            {
+                _open.Enqueue((one.Key, other.Key, place.Item(index)));
+            }
+
+            if (!AreSamePlainValue(one.Value, other.Value))
+            {
+                _open.Enqueue((one.Value, other.Value, place.Item(index)));
+            }
         }
 
         return true;
@@ -246,10 +283,8 @@ internal sealed class StateComparison
     }
 
     /// <summary>Where in the state a value is, and the application's member that holds it.</summary>
-    private sealed class Place(Place? parent, string step, string member)
+    private sealed class Place(Place? parent, string? step, string member, int index = 0)
     {
-        private readonly (Place? Parent, string Step) _link = (parent, step);
-
         public string Member => member;
 
         public string Path
@@ -257,14 +292,20 @@ internal sealed class StateComparison
             get
             {
                 var steps = new Stack<string>();
-                for (var next = this; next is not null; next = next._link.Parent)
+                for (var next = this; next is not null; next = next.Parent)
                 {
-                    steps.Push(next._link.Step);
+                    steps.Push(next.Step);
                 }
 
                 return string.Concat(steps);
             }
         }
+
+        private Place? Parent => parent;
+
+        private string Step => step ?? $"[{index}]";
+
+        public Place Item(int at) => new(this, step: null, member, at);
     }
 
     /// <summary>Two objects, by identity.</summary>
@@ -317,7 +358,8 @@ internal sealed class StateComparison
                 !type.IsGenericType
                 && type.GetMethod(nameof(Equals), [typeof(object)])!.DeclaringType != typeof(object);
             IsValue = type.IsEnum || Values.Contains(type) || (IsOfDotNet(type) && !IsCollection && hasEquality);
-            Fields = IsValue ? [] : [.. lineage.SelectMany(one => FieldsOf(one, IsOfDotNet(type)))];
+            var fields = IsValue ? [] : lineage.SelectMany(one => FieldsOf(one, IsOfDotNet(type)));
+            Fields = [.. fields.Select(static one => (one.Field, one.Name, $".{NameOf(one.Field)}"))];
             IsChangeable =
                 !type.IsValueType
                 && type.Namespace is not ("System.Collections.Immutable" or "System.Collections.Frozen")
@@ -337,14 +379,14 @@ internal sealed class StateComparison
         /// <summary>
         /// The fields to compare. Those of .NET and Orleans have no name, as they count for their holder.
         /// </summary>
-        public List<(FieldInfo Field, string? Name)> Fields { get; }
+        public List<(FieldInfo Field, string? Name, string Step)> Fields { get; }
 
         public static bool IsOfOrleans(Type type) => ProductOf(type) == OrleansProduct;
 
         private static string? ProductOf(Type type) =>
             type.Assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
 
-        private IEnumerable<(FieldInfo, string?)> FieldsOf(Type declaring, bool isOfDotNet)
+        private IEnumerable<(FieldInfo Field, string? Name)> FieldsOf(Type declaring, bool isOfDotNet)
         {
             if (IsOfDotNet(declaring))
             {

@@ -139,7 +139,12 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
                 Part("0:2{key}", arguments[0]),
                 Part("0:2{value}", arguments[1])
             ),
-            _ when definition == typeof(Stack<>) => Built(definition.Name, Part("0:1[]", arguments[0])),
+
+            // A stack that two members share can't be read (dotnet/orleans#11774).
+            _ when definition == typeof(Stack<>) => Built(definition.Name, Part("0:1[]", arguments[0])) with
+            {
+                IsExact = false,
+            },
             _ when definition == typeof(KeyValuePair<,>) => Built(
                 definition.Name,
                 Part("0:0", arguments[0]),
@@ -418,11 +423,7 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
             {
                 Add(property, body, id.Id);
             }
-            else if (
-                parameter is not null
-                && backing?.IsDefined(typeof(IdAttribute)) is not true
-                && property.GetMethod!.IsDefined(typeof(CompilerGeneratedAttribute))
-            )
+            else if (parameter is not null && backing?.IsDefined(typeof(IdAttribute)) is not true)
             {
                 Add(property, section, parameter.GetCustomAttribute<IdAttribute>()?.Id ?? (uint)parameter.Position);
             }

@@ -28,6 +28,7 @@ internal sealed class ClassFields
         var byName = fields.ToLookup(static one => (one.DeclaringType, one.Name));
         var namesakes = fields.ToLookup(static one => one.Name);
         var touched = fields.Where(IsExtensionData).ToHashSet();
+        var exact = new HashSet<FieldInfo>();
         foreach (var (member, layout) in members)
         {
             var own = byName[
@@ -48,7 +49,6 @@ internal sealed class ClassFields
                 : [.. accessors.SelectMany(MethodCode.FieldsOf).SelectMany(Own)];
             touched.UnionWith(used);
             Filled.UnionWith(isAutomatic || layout.OmitsDefault ? [] : used);
-            IsUnpredictable |= layout.Merges;
 
             // A property and the one that overrides it have a field each, of which only one is used.
             touched.UnionWith(
@@ -61,7 +61,7 @@ internal sealed class ClassFields
                 && (layout.Initial is null || !layout.OmitsDefault)
             )
             {
-                Exact.Add(own!);
+                exact.Add(own!);
             }
         }
 
@@ -84,25 +84,16 @@ internal sealed class ClassFields
             ),
         ];
         Unstored = [.. fields.Where(one => !touched.Contains(one)).Select(StateComparison.NameOf)];
-        IsUnpredictable |= unstored is not [];
-        AreAllExact = fields.All(Exact.Contains);
+        AreAllExact = fields.All(exact.Contains);
 
         IEnumerable<FieldInfo> Own(FieldInfo field) => byName[(field.DeclaringType, field.Name)];
     }
-
-    public HashSet<FieldInfo> Exact { get; } = [];
 
     /// <summary>The stored fields, also of nested objects, that a hook may change after a read, on purpose.</summary>
     public FieldInfo[] Upgraded { get; }
 
     /// <summary>The fields in which a setter or a hook may replace a zero or a null during a read.</summary>
     public HashSet<FieldInfo> Filled { get; } = [];
-
-    /// <summary>
-    /// Whether an object that was read back says nothing about the next, because a field is not stored, or because what
-    /// is stored is added to an initial value.
-    /// </summary>
-    public bool IsUnpredictable { get; }
 
     public FieldInfo[] Lost { get; }
 

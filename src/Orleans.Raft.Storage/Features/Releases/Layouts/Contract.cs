@@ -100,14 +100,6 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             Reach(one, static type => type.IsExact ? type.Named : []).Types.Values.All(static type => type.IsExact)
         );
 
-    /// <summary>The types that the values of a type can contain.</summary>
-    public IEnumerable<Type> TypesIn(Type declared) =>
-        Reach(declared, static type => type.Named).Types.Values.Select(static one => one.Runtime).OfType<Type>();
-
-    /// <summary>Whether a value may be read as another class, depending on what is in it.</summary>
-    public bool IsClassified(Type type) =>
-        Reach(type, static _ => []).Types.Values.Any(static one => one.Form is TypeLayout.ClassifiedUnion);
-
     /// <summary>Which fields of a class are stored; null if it is not stored by its members.</summary>
     public ClassFields? FieldsOf(Type type)
     {
@@ -168,7 +160,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
         if (name.Length < MaxNameLength && _described.TryAdd(name, TypeLayout.Plain))
         {
             describe ??= one => one.IsEnum ? EnumOf(one, value => Store(one, value)) : Describe(one);
-            _open.Enqueue((name, () => describe(plain) with { Runtime = plain }));
+            _open.Enqueue((name, () => Completed(describe(plain), plain)));
         }
 
         return plain == type && type.IsValueType ? name : $"{name}?";
@@ -359,6 +351,14 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             return (name, types);
         }
     }
+
+    // No remedy helps with a type that a team can't edit. Its values are read back, like all that may be lost.
+    private static TypeLayout Completed(TypeLayout layout, Type type) =>
+        layout with
+        {
+            Runtime = type,
+            Faults = layout.Faults is [] || StateShapes.IsOfLibrary(type) ? [] : layout.Faults,
+        };
 
     private static TypeLayout DescribeOrGiveUp(Func<TypeLayout> describe)
     {

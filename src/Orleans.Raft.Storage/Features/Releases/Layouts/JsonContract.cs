@@ -53,7 +53,6 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
                     type.IsArray && !type.IsSZArray ? Nested(element, type.GetArrayRank() - 1) : element
                 ),
             ],
-            IsExact = type.IsSZArray || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(List<>)),
             Faults = OwnMembersOf(type),
         };
 

@@ -223,7 +223,6 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
             IgnoresCase = true,
             RejectsOtherKeys =
                 (contract.MissingMemberHandling ?? json.MissingMemberHandling) is MissingMemberHandling.Error,
-            IsExact = false,
             Faults =
                 contract is { DefaultCreator: null, OverrideCreator: null, CreatorParameters.Count: 0 }
                 && StateShapes.MayBeStored(type)

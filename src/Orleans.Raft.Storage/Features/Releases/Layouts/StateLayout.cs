@@ -80,6 +80,10 @@ internal sealed record StateLayout(
                 != member.Initial,
             { IsNull: true } => false,
             _ when member is { CanBeNull: true, Initial: null } => true,
+
+            // Bytes that are all zero are more than no bytes.
+            { Parts: null } value when member.Type.EndsWith("[System.Byte]", StringComparison.Ordinal) => value.Text
+                is not "",
             { Parts: null } value => !value.IsZero,
             var value when type.Form is TypeLayout.Object => (
                 value.TypeName is { } name && type.Subclasses?.ContainsKey(name) is true

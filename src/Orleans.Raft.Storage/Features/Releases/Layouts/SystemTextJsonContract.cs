@@ -125,7 +125,9 @@ internal sealed class SystemTextJsonContract(
                 member is not null
                 && property is { Get: not null, IsExtensionData: false }
                 && (property.Set is not null || property.AssociatedParameter is not null || isFilled)
-            let condition = member.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition ?? json.DefaultIgnoreCondition
+            let ignore = member.GetCustomAttribute<JsonIgnoreAttribute>()
+                ?? type.GetCustomAttribute<JsonIgnoreAttribute>()
+            let condition = ignore?.Condition ?? json.DefaultIgnoreCondition
             select new StoredMember(member, property.Name)
             {
                 Converter = property.CustomConverter,
@@ -167,7 +169,6 @@ internal sealed class SystemTextJsonContract(
             Discriminator = info.PolymorphismOptions?.TypeDiscriminatorPropertyName is { } name and not "$type"
                 ? name
                 : null,
-            IsExact = layout.IsExact && type.IsSealed,
             Faults =
                 type.IsAbstract && info.PolymorphismOptions is null && StateComparison.IsOfApplication(type)
                     ?
