@@ -29,10 +29,10 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     // Null until the content has been read or written. Has no version if there was no journal.
     private volatile JournalExtent? _seen;
 
-    /// <inheritdoc/>
     /// <summary>Waits until a write may be acknowledged to the journal's grain; null if it has none.</summary>
     public Func<Task>? ConfirmWrite { get; init; }
 
+    /// <inheritdoc/>
     public bool IsCompactionRequested =>
         _seen is { } seen
         && (seen.Appends >= ManyAppends || seen.Bytes > ManyBytes)
@@ -44,6 +44,11 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
     public async ValueTask ReadAsync(IJournalStorageConsumer consumer, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(consumer);
+        if (!JobShards.Contains(id) && storage.Classes is { } classes)
+        {
+            await classes.PassAsync(cancellationToken);
+        }
+
         await BeginAsync(cancellationToken);
         if (storage.Doubts.TryFind(id, out var doubted))
         {

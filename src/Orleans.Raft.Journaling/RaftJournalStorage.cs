@@ -26,6 +26,9 @@ internal sealed class RaftJournalStorage(
 
     public TimeProvider Time => time;
 
+    /// <summary>Guards the classes in grains' journals; null on a silo without a Raft grain storage.</summary>
+    public IStoredClasses? Classes => services.GetService<IStoredClasses>();
+
     public InDoubtJournalWrites Doubts { get; } = new();
 
     public JobShards Jobs { get; } = new(services, time);

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Journaling;
+using Orleans.Journaling.Json;
 using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Journaling;
@@ -74,6 +75,11 @@ public static class RaftJournalingHostingExtensions
                 )
             )
             .AddSingleton<IJournalList>(services => services.GetRequiredKeyedService<RaftJournalStorage>(name));
+        if (name == DefaultName)
+        {
+            builder.Services.AddSingleton(FormatOf);
+        }
+
         return builder.AddJournalStorage(name, services => services.GetRequiredKeyedService<RaftJournalStorage>(name));
     }
 
@@ -126,6 +132,13 @@ public static class RaftJournalingHostingExtensions
         builder.AddCheck<JobsHealthCheck>("raft-jobs", HealthStatus.Degraded, ["jobs"]);
 
     internal static string OptionsNameOf(string name) => name == DefaultName ? Options.DefaultName : name;
+
+    private static JournalFormat FormatOf(IServiceProvider services)
+    {
+        var key = services.GetRequiredService<IOptions<JournaledStateManagerOptions>>().Value.JournalFormatKey;
+        var isJson = key == JsonLinesJournalFormat.JournalFormatKey;
+        return new(isJson ? services.GetRequiredService<IOptions<JsonJournalOptions>>().Value.SerializerOptions : null);
+    }
 
     private static RowFamilyOptions OptionsOf(IServiceProvider services, string name)
     {

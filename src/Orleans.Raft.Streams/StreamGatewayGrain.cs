@@ -17,7 +17,9 @@ internal sealed class StreamGatewayGrain(IServiceProvider services) : Grain, ISt
                 $"The silo has no Raft stream provider '{this.GetPrimaryKeyString()}'. Call AddRaftStreams with that "
                     + "name on every silo. Nothing was published."
             );
-        return EventPayload.Decode(payload).Count > 0
+        var decoded = EventPayload.Decode(payload);
+        _queues.Classes?.RecordEvents(decoded.Events);
+        return decoded.Count > 0
             ? _queues.PublishAsync(stream, payload, CancellationToken.None)
             : throw new RaftException("The client has sent events in a format that this silo does not know.");
     }

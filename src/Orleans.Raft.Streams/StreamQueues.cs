@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Streams;
@@ -28,6 +29,9 @@ internal sealed class StreamQueues(
     public RaftStreamOptions Options => options;
 
     public TimeProvider Time => time;
+
+    /// <summary>Guards the classes of events; null on a silo without a Raft grain storage.</summary>
+    public IStoredClasses? Classes => services.GetService<IStoredClasses>();
 
     /// <summary>The grain classes that subscribe implicitly.</summary>
     public ImplicitSubscribers Subscribers =>

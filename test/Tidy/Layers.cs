@@ -172,7 +172,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Journaling",
             "Orleans.Raft.Journaling",
             "Orleans.Raft.Journaling",
-            $"Abstractions Cluster Hosting.Api Rows RowHosting Google.Protobuf {Hosts}"
+            $"Abstractions Cluster Hosting.Api Client.Api Rows RowHosting Google.Protobuf {Hosts}"
         ),
         new(
             "Setup",

@@ -65,6 +65,20 @@ internal static class EventReader
         return names;
     }
 
+    /// <summary>The type that a stored name stands for; null if this process can't read it.</summary>
+    public static Type? TryResolve(TypeConverter types, string name)
+    {
+        try
+        {
+            return types.TryParse(name, out var type) ? type : null;
+        }
+        catch (Exception exception) when (exception is not OutOfMemoryException)
+        {
+            // The type is not allowed here, or its assembly can't be loaded.
+            return null;
+        }
+    }
+
     private static T Read<T>(
         Serializer serializer,
         ReadOnlyMemory<byte> bytes,
@@ -99,20 +113,7 @@ internal static class EventReader
     private static string? FindUnknown(Serializer serializer, ReadOnlyMemory<byte> bytes)
     {
         var types = ServicesOf(serializer).GetRequiredService<TypeConverter>();
-        return FindTypeNames(bytes.Span).Find(name => !IsKnown(name));
-
-        bool IsKnown(string name)
-        {
-            try
-            {
-                return types.TryParse(name, out _);
-            }
-            catch (Exception exception) when (exception is not OutOfMemoryException)
-            {
-                // The type is not allowed here, or its assembly can't be loaded.
-                return false;
-            }
-        }
+        return FindTypeNames(bytes.Span).Find(name => TryResolve(types, name) is null);
     }
 
     private static InvalidDataException Unreadable(string what, string? unknown, string? first, Exception? cause) =>

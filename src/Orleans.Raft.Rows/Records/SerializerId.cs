@@ -23,6 +23,9 @@ internal readonly record struct SerializerId(uint Value)
     /// <summary>Orleans' binary serializer, the provider's default.</summary>
     public static SerializerId Binary { get; } = new(1);
 
+    /// <summary>System.Text.Json.</summary>
+    public static SerializerId SystemTextJson { get; } = new(3);
+
     /// <summary>Stands in for the serializer of a packed payload, which names the real one itself.</summary>
     public static SerializerId Packed { get; } = new(15);
 
@@ -32,7 +35,7 @@ internal readonly record struct SerializerId(uint Value)
     /// <summary>Whether it is the binary serializer's, for any version.</summary>
     public bool IsBinary => IsVersionOf(Binary);
 
-    public bool IsSystemTextJson => IsVersionOf(new(3));
+    public bool IsSystemTextJson => IsVersionOf(SystemTextJson);
 
     public bool IsPacked => this == Packed;
 
@@ -53,7 +56,7 @@ internal readonly record struct SerializerId(uint Value)
         {
             OrleansGrainStorageSerializer => Binary,
             JsonGrainStorageSerializer => new SerializerId(2),
-            SystemTextJsonGrainStorageSerializer => new SerializerId(3),
+            SystemTextJsonGrainStorageSerializer => SystemTextJson,
             _ => OfName(NameOf(serializer)),
         };
 

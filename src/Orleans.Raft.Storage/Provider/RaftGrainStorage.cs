@@ -64,7 +64,7 @@ internal sealed class RaftGrainStorage(
         var expectation = WritePrecondition.Parse(state.ETag);
 
         var location = await LocateAsync(id, cancellationToken);
-        var command = await codec.CommandAsync(id, location, serialized, expectation, cancellationToken);
+        var command = await codec.CommandAsync<T>(id, location, serialized, expectation, cancellationToken);
         if (annotation is not null)
         {
             command = await annotation.AddToAsync(command, cancellationToken);

@@ -64,7 +64,7 @@ internal sealed partial class StateCodec(
 
     /// <summary>The command that writes a serialized state.</summary>
     /// <exception cref="RaftException">The state must not be written.</exception>
-    public async ValueTask<GrainCommand> CommandAsync(
+    public async ValueTask<GrainCommand> CommandAsync<T>(
         RaftStateId id,
         StateLocation location,
         (SerializerId Serializer, ReadOnlyMemory<byte> Payload) state,
@@ -76,6 +76,7 @@ internal sealed partial class StateCodec(
         {
             var (payload, layout) = await seams.Classes.AdmitAsync(
                 id,
+                typeof(T),
                 location,
                 state.Serializer,
                 state.Payload,
@@ -181,6 +182,7 @@ internal sealed partial class StateCodec(
             : serializers.Of(serializerId);
         await seams.Classes.CheckReadAsync(
             id,
+            typeof(T),
             new(serializer.SerializerId, record.Operation.Layout, plain.Bytes),
             cancellationToken
         );

@@ -115,6 +115,11 @@ internal sealed partial class QueueReader(
             {
                 await queue.ReadRowAsync(queue.Keys.Head, cancellationToken);
                 await provider.Subscribers.CatchUpAsync(cancellationToken);
+                if (provider.Classes is { } classes)
+                {
+                    await classes.PassAsync(cancellationToken);
+                }
+
                 _hasCaughtUp = true;
             }
             catch (Exception exception) when (exception is RaftException or OperationCanceledException)

@@ -74,6 +74,14 @@ internal sealed partial class ClusterCheck(
         var search = seesStates
             ? _search = new(kind => ListAsync(kind, writer, cancellationToken), _search)
             : StateSearch.Blind;
+        if (seesStates && !isRunning && release.Opened.DependOnArguments)
+        {
+            await foreach (var type in _store.ListTypesAsync(cancellationToken))
+            {
+                release.Opened.AddKindsOf(type);
+            }
+        }
+
         var check = CheckClasses(writer, await release.CheckAsync(history, writer, search, isRunning));
         if (!isRunning)
         {
@@ -226,6 +234,23 @@ internal sealed partial class ClusterCheck(
             _host.Catalog?.Silos.Any(one => one.Silo == silo && Holders.Includes(one)) is true;
     }
 
+    private IAsyncEnumerable<KeyedRecord> RecordsOf(KindName kind, CancellationToken cancellationToken)
+    {
+        if (!OpenedKinds.Includes(kind))
+        {
+            return _store.ListAsync(kind, RaftReadOptions.Linearizable, cancellationToken);
+        }
+
+        return _store
+            .ListTypesAsync(cancellationToken)
+            .Where(type => $"{Rows.GrainClasses.DefinitionOf(type)}" == kind.GrainType)
+            .SelectMany(type => _store.ListAsync(type, cancellationToken))
+            .Where(one =>
+                RecordKey.TryParse(one.Key.Span, out var grain, out var name)
+                && release.Opened.MayBeOf(kind, grain.Type, name)
+            );
+    }
+
     // A record of the 0.1.0 preview does not name its serializer.
     private async IAsyncEnumerable<StoredPayload> ListAsync(
         KindName kind,
@@ -236,7 +261,7 @@ internal sealed partial class ClusterCheck(
         onSearch();
         var count = 0L;
         LogSearching(release.Provider, kind, count);
-        await foreach (var (_, record) in _store.ListAsync(kind, RaftReadOptions.Linearizable, cancellationToken))
+        await foreach (var (_, record) in RecordsOf(kind, cancellationToken))
         {
             var bytes = record.Open(out var plain) is null ? plain.Bytes : default;
             yield return new(

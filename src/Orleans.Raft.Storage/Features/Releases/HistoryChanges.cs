@@ -23,7 +23,7 @@ internal sealed class HistoryChanges(Release release, GroupRouter router)
         var writer = await release.Serializers.PredictAsync(RaftReadOptions.Linearizable, cancellationToken);
         var search = new StateSearch(kind =>
             records()
-                .Where(one => one.StateName == kind.StateName && $"{one.GrainId.Type}" == kind.GrainType)
+                .Where(one => release.Opened.MayBeOf(kind, one.GrainId.Type, one.StateName))
                 .Select(static one => new StoredPayload(one.SerializerId, Layout: 0, one.Payload))
         );
         var check = await release.CheckAsync(ReleaseHistory.Decode(encoded), writer, search);

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
@@ -14,6 +15,7 @@ internal sealed record StoredHistory(ReleaseHistory History, RecordVersion? Vers
 internal sealed class HistoryStore(GroupRouter router)
 {
     private const int PageBytes = 64 << 10;
+    private const int FirstRecordBytes = 1 << 10;
 
     public ValueTask<StateLocation> LocateAsync(CancellationToken cancellationToken) =>
         router.LocateAsync(FamilyMetadata.Samples.GrainId, FamilyMetadata.Samples.StateName, cancellationToken);
@@ -58,36 +60,48 @@ internal sealed class HistoryStore(GroupRouter router)
     }
 
     /// <summary>The records of the existing states of one kind.</summary>
-    public async IAsyncEnumerable<KeyedRecord> ListAsync(
+    public IAsyncEnumerable<KeyedRecord> ListAsync(
         KindName state,
         RaftReadOptions options,
-        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken
+        CancellationToken cancellationToken
+    ) => ListAsync(PrefixOf(GrainType.Create(state.GrainType), state.StateName), options, cancellationToken);
+
+    /// <summary>The records of the existing states of one grain type.</summary>
+    public IAsyncEnumerable<KeyedRecord> ListAsync(GrainType type, CancellationToken cancellationToken) =>
+        ListAsync(PrefixOf(type), RaftReadOptions.Linearizable, cancellationToken);
+
+    /// <summary>The grain types of which states exist. It reads about one state of each.</summary>
+    public async IAsyncEnumerable<GrainType> ListTypesAsync(
+        [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        // A listing begins after a key, and a grain's key may be empty.
-        var prefix = RecordKey.Create(
-            GrainId.Create(GrainType.Create(state.GrainType), default(IdSpan)),
-            state.StateName
-        );
-        byte[] before = [.. prefix[..^1], (byte)(prefix[^1] - 1), byte.MaxValue];
-        var owners = await router.OwnersAsync(cancellationToken);
-        var listing = GrainPage.ListingOf(owners, Platform.Current.Limit(PageBytes), options, IsBeyond);
-        await foreach (var (_, item) in listing.ReadAsync(SlotMap.All, before, cancellationToken))
+        var after = ReadOnlyMemory<byte>.Empty;
+        while (true)
         {
-            if (item.Key.Span.StartsWith(prefix))
+            var listing = GrainPage.ListingOf(
+                await router.OwnersAsync(cancellationToken),
+                FirstRecordBytes,
+                RaftReadOptions.Linearizable
+            );
+            var (_, first) = await listing
+                .ReadAsync(SlotMap.All, after, cancellationToken)
+                .FirstOrDefaultAsync(cancellationToken);
+            if (!RecordKey.TryParse(first.Key.Span, out var grain, out _))
             {
-                yield return item;
+                yield break;
             }
-        }
 
-        bool IsBeyond(ReadOnlyMemory<byte> key) =>
-            key.Span.SequenceCompareTo(prefix) > 0 && !key.Span.StartsWith(prefix);
+            yield return grain.Type;
+
+            // Beyond the longest state name, since no text has this byte.
+            after = (byte[])[.. PrefixOf(grain.Type), byte.MaxValue, byte.MaxValue, byte.MaxValue];
+        }
     }
 
     /// <summary>The existing states of all kinds that a serializer has written.</summary>
     public async IAsyncEnumerable<RaftStateId> ListAsync(
         SerializerId serializer,
-        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken
+        [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
         var owners = await router.OwnersAsync(cancellationToken);
@@ -102,6 +116,33 @@ internal sealed class HistoryStore(GroupRouter router)
                 yield return new(grain, name);
             }
         }
+    }
+
+    private static byte[] PrefixOf(GrainType type, string stateName) =>
+        RecordKey.Create(GrainId.Create(type, default(IdSpan)), stateName);
+
+    private static byte[] PrefixOf(GrainType type) => PrefixOf(type, "")[..^sizeof(ushort)];
+
+    private async IAsyncEnumerable<KeyedRecord> ListAsync(
+        byte[] prefix,
+        RaftReadOptions options,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        // A listing begins after a key, and a grain's key may be empty.
+        byte[] before = [.. prefix[..^1], (byte)(prefix[^1] - 1), byte.MaxValue];
+        var owners = await router.OwnersAsync(cancellationToken);
+        var listing = GrainPage.ListingOf(owners, Platform.Current.Limit(PageBytes), options, IsBeyond);
+        await foreach (var (_, item) in listing.ReadAsync(SlotMap.All, before, cancellationToken))
+        {
+            if (item.Key.Span.StartsWith(prefix))
+            {
+                yield return item;
+            }
+        }
+
+        bool IsBeyond(ReadOnlyMemory<byte> key) =>
+            key.Span.SequenceCompareTo(prefix) > 0 && !key.Span.StartsWith(prefix);
     }
 
     private static ReadOnlyMemory<byte> PayloadOf(GrainRecord record) =>

@@ -8,6 +8,7 @@ namespace Orleans.Raft.Storage.Releases;
 internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistory history)
 {
     private readonly ConcurrentDictionary<SerializerId, LayoutFamily?> _families = new();
+    private readonly ConcurrentDictionary<(SerializerId, uint Tag), LayoutFamily> _borrowed = new();
 
     public DeclaredKind Kind => kind;
 
@@ -38,12 +39,12 @@ internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistor
     /// <summary>The changes by which this release would misread a state.</summary>
     public Change[] FindMisread(StoredPayload stored)
     {
-        var family = FamilyOf(stored.Serializer)!;
+        var family = FamilyFor(stored);
         var isTagged = family.Find(stored.Layout) is not null;
         return
         [
             .. (
-                from other in WritersOf(family, stored)
+                from other in family.WritersOf(stored.Layout)
                 let comparison = family.From(other)
                 where comparison.Changes is not []
                 let isEarlier = family.IsEarlier(other)
@@ -76,7 +77,9 @@ internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistor
     )
     {
         var family = FamilyOf(stored.Serializer);
-        var later = family is null ? [] : WritersOf(family, stored).Where(one => Foreign.ContainsKey(one.Tag)).ToList();
+        var later = family is null
+            ? []
+            : family.WritersOf(stored.Layout).Where(one => Foreign.ContainsKey(one.Tag)).ToList();
         if (later is [])
         {
             return (payload, null, []);
@@ -106,7 +109,25 @@ internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistor
             : (payload, null, [.. members.All]);
     }
 
-    // Any layout may have written a state without a known tag.
-    private static IEnumerable<StateLayout> WritersOf(LayoutFamily family, StoredPayload stored) =>
-        family.Find(stored.Layout) is { } exact ? family.Others.Where(one => one.Tag == exact.Tag) : family.Others;
+    /// <summary>
+    /// The family that has the layout of a state, if one has. After its class was renamed, or after its grain has begun
+    /// to declare it, that layout is recorded for another kind.
+    /// </summary>
+    public LayoutFamily FamilyFor(StoredPayload stored)
+    {
+        var family = FamilyOf(stored.Serializer)!;
+        if (stored.Layout == 0 || family.Find(stored.Layout) is not null)
+        {
+            return family;
+        }
+
+        return _borrowed.GetOrAdd((stored.Serializer, stored.Layout), _ =>
+        {
+            var layouts = history.Kinds.SelectMany(static one => one.AllLayouts);
+            var writer = layouts.FirstOrDefault(one =>
+                one.Tag == stored.Layout && one.Serializer == stored.Serializer.Value
+            );
+            return writer is null ? family : release.FamilyOf(kind, stored.Serializer, [writer with { Parent = 0 }])!;
+        });
+    }
 }

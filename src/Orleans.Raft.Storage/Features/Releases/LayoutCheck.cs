@@ -11,25 +11,35 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
 {
     public const int MaxShown = 10;
 
+    private const string HowToReplace =
+        "  - Or keep the class as it was, and add a new one. The silo can't look for affected values of this class, "
+        + "so accept the loss below if you know that none is stored.";
+
     private ISet<string> Accepted => release.Options.AcceptStateLoss;
 
-    public async Task RunAsync(ReleaseCheck check, StateSerializer writer)
+    public Task RunAsync(ReleaseCheck check, StateSerializer writer)
+    {
+        var found = check.History.Of(kind.Name);
+        var versions = release.Serializers.Conversions.VersionsOf(kind.Stored).Select(writer.First.SerializerId.In);
+        var recorded = found
+            .AllLayouts.Select(static one => one.Serializer)
+            .Concat(found.Samples.Select(static one => one.Serializer))
+            .Select(static one => new SerializerId(one));
+        return RunAsync(check, writer.SerializerId, [.. recorded.Union(versions)]);
+    }
+
+    /// <summary>The same for one of the <see cref="UnlistedKinds"/>.</summary>
+    public Task RunAsync(ReleaseCheck check, KindSerializer writer) => RunAsync(check, writer.Id, [writer.Id]);
+
+    private async Task RunAsync(ReleaseCheck check, SerializerId writer, SerializerId[] serializers)
     {
         var found = check.History.Of(kind.Name);
         var layouts = found.AllLayouts.ToList();
-        var versions = release
-            .Serializers.Conversions.VersionsOf(kind.Stored)
-            .Select(one => writer.First.SerializerId.In(one));
-        var ids = layouts
-            .Select(static one => one.Serializer)
-            .Concat(found.Samples.Select(static one => one.Serializer))
-            .Select(static one => new SerializerId(one))
-            .Concat(versions);
-        foreach (var id in ids.Distinct().ToList())
+        foreach (var id in serializers)
         {
             if (release.FamilyOf(kind, id, check.History) is { } family)
             {
-                check.IsKnown &= family.IsRecorded || id != writer.SerializerId;
+                check.IsKnown &= family.IsRecorded || id != writer;
                 await CompareAsync(check, family, layouts);
             }
             else if (layouts.Exists(one => one.Serializer == id.Value))
@@ -90,15 +100,12 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
         }
 
         var all = open.Values.SelectMany(static one => one.Values).Reverse().DistinctBy(static one => one.Id).ToList();
-        var payloads = all is [] ? null : release.PayloadCheckOf(kind, id);
-        var affecting = payloads is null
+        var payloads = new Lazy<PayloadCheck>(() => release.PayloadCheckOf(kind, id));
+        var affecting = all is []
             ? []
             : await search.FindAsync(kind.Name, [.. all.Select(one => $"{id.Value} {one.Id}")], state =>
-                from other in state.Serializer != id ? []
-                : family.Find(state.Layout) is { } exact ? [exact]
-                : family.Others
-                where other.Tag != family.Own.Tag
-                from change in payloads.FindAffecting(
+                from other in WritersOf(state, family)
+                from change in payloads.Value.FindAffecting(
                     family.From(other),
                     one => open[other.Tag].ContainsKey(one.Id),
                     state.Bytes
@@ -121,6 +128,13 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
                 own
             );
         }
+    }
+
+    // The search for an opened kind also brings the grain's states of other classes, which have other tags.
+    private IEnumerable<StateLayout> WritersOf(StoredPayload state, LayoutFamily family)
+    {
+        var isOfOtherClass = kind.IsOpened && state.Layout != 0 && family.Find(state.Layout) is null;
+        return state.Serializer.Value != family.Own.Serializer || isOfOtherClass ? [] : family.WritersOf(state.Layout);
     }
 
     // This release lacks the serializer, or that version of the class.
@@ -184,7 +198,7 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
             [
                 $"{kind}:",
                 .. changes.Select(static one => $"  - {one}. {one.Remedy}"),
-                HowToConvert(kind),
+                kind.Serializer is null ? HowToConvert(kind) : HowToReplace,
                 "  - Or "
                     + $"{(changes.Exists(static one => one.IsGuess) ? "say that the member was removed, and " : "")}give "
                     + ""

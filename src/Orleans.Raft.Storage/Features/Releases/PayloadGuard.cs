@@ -35,14 +35,22 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     private volatile View? _view;
     private Refresh _last = new(Task.CompletedTask, Began: 0, Restore: null);
 
+    /// <summary>False until <see cref="Begin"/>, and for good if the provider's groups belong to no cluster.</summary>
+    public bool HasBegun => Opened is not null;
+
+    public LayoutRecorder Recorder => field ??= new(release, router, RefreshAsync, logger);
+
     private KindMetadataStore? Metadata { get; set; }
 
     private Dictionary<(GrainType, string), DeclaredKind> Kinds { get; set; } = [];
 
-    /// <summary>Begins to guard the kinds that the release shows.</summary>
+    private OpenedKinds? Opened { get; set; }
+
+    /// <summary>Begins to guard the release's kinds.</summary>
     public void Begin(KindMetadataStore metadata)
     {
         Metadata = metadata;
+        Opened = release.Opened;
         Kinds = release
             .Kinds.DistinctBy(static one => one.Name)
             .ToDictionary(static one => (one.GrainType, one.StateName));
@@ -108,20 +116,30 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     /// <inheritdoc/>
     public async ValueTask<(ReadOnlyMemory<byte> Payload, uint Layout)> AdmitAsync(
         RaftStateId id,
+        Type stored,
         StateLocation location,
         SerializerId serializer,
         ReadOnlyMemory<byte> payload,
         CancellationToken cancellationToken
     )
     {
-        if (!Kinds.TryGetValue((id.GrainId.Type, id.StateName), out var kind))
+        if (KindOf(id, stored) is not { } kind)
         {
             return (payload, 0);
         }
 
         await release.Serializers.WriteGate.PassAsync(cancellationToken);
+        if (kind.IsOpened)
+        {
+            await Recorder.RecordAsync(kind, serializer, cancellationToken);
+        }
+
         var view = ViewOf(kind);
-        await (view.IsInCatalog ? Task.CompletedTask : AnnounceAsync(view, cancellationToken));
+        if (!view.IsInCatalog && !kind.IsOpened)
+        {
+            await AnnounceAsync(view, cancellationToken);
+        }
+
         var tag = view.FamilyOf(serializer)?.Own.Tag ?? 0;
         if (
             !view.HasForeign
@@ -133,13 +151,13 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
             return (payload, tag);
         }
 
-        var stored = new StoredPayload(plain.Serializer, record.Operation.Layout, plain.Bytes);
-        var kept = view.Keep(stored, serializer, payload);
+        var replaced = new StoredPayload(plain.Serializer, record.Operation.Layout, plain.Bytes);
+        var kept = view.Keep(replaced, serializer, payload);
         if (kept.Lost is not [])
         {
             // An operator may have accepted the loss since.
             await RefreshAsync(cancellationToken);
-            kept = ViewOf(kind).Keep(stored, serializer, payload);
+            kept = ViewOf(kind).Keep(replaced, serializer, payload);
         }
 
         return kept.Lost is []
@@ -153,24 +171,49 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     }
 
     /// <inheritdoc/>
-    public async ValueTask CheckReadAsync(RaftStateId id, StoredPayload stored, CancellationToken cancellationToken)
+    public async ValueTask CheckReadAsync(
+        RaftStateId id,
+        Type type,
+        StoredPayload stored,
+        CancellationToken cancellationToken
+    )
     {
         if (
-            !Kinds.TryGetValue((id.GrainId.Type, id.StateName), out var kind)
-            || ViewOf(kind).FamilyOf(stored.Serializer) is not { } family
-            || family.Own.Tag == stored.Layout
+            KindOf(id, type) is not { } kind
+            || release.LayoutOf(kind, stored.Serializer) is not { } own
+            || own.Tag == stored.Layout
         )
         {
             return;
         }
 
+        // A release that declares no state holds no read back until it knows the history.
+        if (_view is null)
+        {
+            await RefreshAsync(cancellationToken);
+        }
+
+        await JudgeAsync(id, kind, stored, cancellationToken);
+
+        // A state without a tag may be the only one of its kind, and never be written again.
+        if (kind.IsOpened && stored.Layout == 0)
+        {
+            Recorder.RecordSoon(kind, stored.Serializer);
+        }
+    }
+
+    private async ValueTask JudgeAsync(
+        RaftStateId id,
+        DeclaredKind kind,
+        StoredPayload stored,
+        CancellationToken cancellationToken
+    )
+    {
+        var family = ViewOf(kind).FamilyFor(stored);
         if (stored.Layout != 0 && family.Find(stored.Layout) is null && !_unknown.ContainsKey(stored.Layout))
         {
             await RefreshAsync(cancellationToken);
-            if (
-                _unknown.Count < MaxUnknownTags
-                && ViewOf(kind).FamilyOf(stored.Serializer)!.Find(stored.Layout) is null
-            )
+            if (_unknown.Count < MaxUnknownTags && ViewOf(kind).FamilyFor(stored).Find(stored.Layout) is null)
             {
                 _unknown[stored.Layout] = true;
             }
@@ -214,6 +257,9 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
 
     private static string HowToAccept(Change[] changes) =>
         string.Join(" and ", changes.Select(static one => $"'orleans-raft state accept-loss \"{one.Id}\"'"));
+
+    private DeclaredKind? KindOf(RaftStateId id, Type stored) =>
+        Kinds.GetValueOrDefault((id.GrainId.Type, id.StateName)) ?? Opened?.Find(id.GrainId.Type, stored);
 
     private KindView ViewOf(DeclaredKind kind)
     {

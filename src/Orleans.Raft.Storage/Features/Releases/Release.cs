@@ -50,7 +50,7 @@ internal sealed class Release(
 )
 {
     private readonly ConcurrentDictionary<SerializerId, Contract?> _contracts = new();
-    private readonly ConcurrentDictionary<(Type, SerializerId), StateLayout?> _layouts = new();
+    private readonly ConcurrentDictionary<(Type, SerializerId, KindSerializer?), StateLayout?> _layouts = new();
 
     public string Provider => provider;
 
@@ -65,14 +65,20 @@ internal sealed class Release(
     /// <summary>The same for all providers.</summary>
     public IReadOnlyList<(DeclaredKind Kind, string Provider)> AllKinds =>
         field ??= [
-            .. from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
-            where
-                grain is { IsAbstract: false, ContainsGenericParameters: false }
-                && StateComparison.IsOfApplication(grain)
-            from state in StateTypeResolver.StatesOf(grain, services).DistinctBy(static one => (one.Name, one.Provider))
-            let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
-            select (new DeclaredKind(type, state.Name, state.Type) { GrainClass = grain }, state.Provider),
+            .. from grain in Classes
+            where !grain.Value.ContainsGenericParameters
+            from state in StateTypeResolver
+                .StatesOf(grain.Value, services)
+                .DistinctBy(static one => (one.Name, one.Provider))
+            select (new DeclaredKind(grain.Key, state.Name, state.Type) { GrainClass = grain.Value }, state.Provider),
         ];
+
+    /// <summary>The kinds of state that are known only by their classes.</summary>
+    public OpenedKinds Opened =>
+        field ??= new(provider, Classes, Kinds.Select(static one => one.Name).ToHashSet(), services);
+
+    /// <summary>The classes that are stored outside of states.</summary>
+    public UnlistedKinds Unlisted => field ??= new(this, Classes.Values, services);
 
     // Orleans' generated code names every assembly that has serializable classes.
     public StateShapes Shapes =>
@@ -91,6 +97,11 @@ internal sealed class Release(
 
     /// <summary>The check for missing serializers, which also covers the states that no class shows.</summary>
     public SerializerCheck Writers => field ??= new(this, services);
+
+    private Dictionary<GrainType, Type> Classes =>
+        field ??= (services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? [])
+            .Where(static one => !one.IsAbstract && StateComparison.IsOfApplication(one))
+            .ToDictionary(one => services.GetRequiredService<GrainTypeResolver>().GetGrainType(one));
 
     /// <summary>The name by which a refusal is accepted that has no <see cref="Change"/>.</summary>
     public static string IdOf(string place, IEnumerable<string> texts) =>
@@ -115,25 +126,28 @@ internal sealed class Release(
 
     /// <summary>Null if this release has no class or no contract for that serializer id.</summary>
     public StateLayout? LayoutOf(DeclaredKind kind, SerializerId id) =>
-        _layouts.GetOrAdd((kind.Stored, id), _ =>
-            serializers.Find(id) is { } serializer && AsReadBy(kind, serializer) is { } read
-                ? ContractOf(serializer)?.LayoutOf(read, id.Value)
-                : null
+        _layouts.GetOrAdd(
+            (kind.Stored, id, kind.Serializer),
+            static (key, one) => one.Self.FindLayout(one.Kind, key.Item2),
+            (Self: this, Kind: kind)
         );
 
     public LayoutFamily? FamilyOf(DeclaredKind kind, SerializerId id, ReleaseHistory history) =>
+        FamilyOf(kind, id, history.Of(kind.Name).AllLayouts);
+
+    public LayoutFamily? FamilyOf(DeclaredKind kind, SerializerId id, StateLayout[] recorded) =>
         LayoutOf(kind, id) is { } own
-            ? new(
-                own,
-                [.. history.Of(kind.Name).AllLayouts.Where(one => one.Serializer == id.Value)],
-                (written, reading) =>
-                    new SampleReader(
-                        written.Sample!,
-                        reading.Sample ?? written.Sample!,
-                        TypedSerializer.For(reading.Runtime!, reading.Serializer ?? serializers.Of(id).Serializer),
-                        Shapes,
-                        isLenient: false
-                    ).Read()
+            ? new(own, [.. recorded.Where(one => one.Serializer == id.Value)], (written, reading) =>
+                new SampleReader(
+                    written.Sample!,
+                    reading.Sample ?? written.Sample!,
+                    TypedSerializer.For(
+                        reading.Runtime!,
+                        reading.Serializer ?? kind.Serializer?.Contract.Serializer ?? serializers.Of(id).Serializer
+                    ),
+                    Shapes,
+                    isLenient: false
+                ).Read()
             )
             : null;
 
@@ -188,15 +202,34 @@ internal sealed class Release(
     )
     {
         var check = new ReleaseCheck(history);
-        foreach (var kind in Kinds)
+        foreach (var kind in Kinds.Concat(Opened.In(history)))
         {
             await Samples.CheckAsync(check, kind, writer.For(kind.Stored), search, isRunning);
             await new LayoutCheck(this, kind, search, isRunning).RunAsync(check, writer.For(kind.Stored));
+        }
+
+        foreach (var kind in Unlisted.In(history))
+        {
+            await new LayoutCheck(this, kind, StateSearch.Blind, isRunning).RunAsync(check, kind.Serializer!);
         }
 
         return check;
     }
 
     public string RewriteCommand(DeclaredKind kind) =>
-        $"'orleans-raft state rewrite {kind.GrainType} --name {kind.StateName} --provider {provider}'";
+        kind.IsOpened
+            ? "a job in which each such grain writes its states"
+            : $"'orleans-raft state rewrite {kind.GrainType} --name {kind.StateName} --provider {provider}'";
+
+    private StateLayout? FindLayout(DeclaredKind kind, SerializerId id)
+    {
+        if (kind.Serializer is { } own)
+        {
+            return own.Id == id ? own.Contract.LayoutOf(kind, id.Value) : null;
+        }
+
+        return serializers.Find(id) is { } serializer && AsReadBy(kind, serializer) is { } read
+            ? ContractOf(serializer)?.LayoutOf(read, id.Value)
+            : null;
+    }
 }

@@ -79,11 +79,16 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         work.RunFrom(observer, name, SiloStages.RecordRelease, () =>
             _isNeeded ? RecordAsync(work.Stopping) : Task.CompletedTask
         );
-        observer.Subscribe(name, ServiceLifecycleStage.Active, _ =>
-        {
-            _isActive = true;
-            return Task.CompletedTask;
-        });
+        observer.Subscribe(
+            name,
+            ServiceLifecycleStage.Active,
+            _ =>
+            {
+                _isActive = true;
+                return Task.CompletedTask;
+            },
+            stopping => _isNeeded ? Payloads.Recorder.FinishAsync(stopping) : Task.CompletedTask
+        );
     }
 
     private static bool IsTemporary(Exception exception) =>
@@ -99,7 +104,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
 
         // A missing serializer destroys nothing, so a release without classes holds no state back.
         Payloads.Begin(Check.Metadata);
-        if (Release.Kinds.Count > 0)
+        if (Release.Kinds.Count > 0 || Release.Unlisted.Shown.Length > 0)
         {
             Serializers.Gate.Close();
             Serializers.WriteGate.Close();
@@ -184,7 +189,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
     {
         try
         {
-            return Release.Kinds is not null;
+            return Release.Kinds is not null && Release.Unlisted.Shown is not null;
         }
         catch (Exception exception)
         {

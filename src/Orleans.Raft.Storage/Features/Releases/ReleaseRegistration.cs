@@ -1,6 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Hosting;
+using Orleans.Serialization.TypeSystem;
 
 namespace Orleans.Raft.Storage.Releases;
 
@@ -21,6 +23,12 @@ internal static class ReleaseRegistration
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(silo =>
             silo.GetRequiredKeyedService<ReleaseGuard>(name)
         );
+        services.AddSingleton(new GuardedProvider(name));
+        services.TryAddSingleton<IStoredClasses>(static silo =>
+        {
+            var parts = new ProviderParts(silo, GuardedProvider.FirstOf(silo)!);
+            return new StoredClasses(parts.Own<Release>(), parts.Own<PayloadGuard>(), parts.Shared<TypeConverter>());
+        });
         services.AddSingleton<IServiceGate>(silo => silo.GetRequiredKeyedService<ReleaseGuard>(name));
     }
 }

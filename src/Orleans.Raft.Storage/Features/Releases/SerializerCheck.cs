@@ -12,8 +12,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// Finds the stored states whose serializer this release lacks (docs/safety/states.md#state-samples).
 /// </summary>
 /// <remarks>
-/// A layout shows a missing serializer only for its own kind of state. Generic grains, states that are opened at run
-/// time and Orleans' own grains have none. So the history also has, for each grain type, the serializers that may have
+/// A layout shows a missing serializer only for its own kind of state. Orleans' own grains have none, and an opened
+/// kind may not be recorded yet. So the history also has, for each grain type, the serializers that may have
 /// written its states. A silo that lacks one of them searches all states once. It is refused if one needs that
 /// serializer, and otherwise removes the entries. Orleans' binary serializer is always available, and has no entries.
 /// </remarks>

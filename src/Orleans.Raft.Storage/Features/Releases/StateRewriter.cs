@@ -74,11 +74,13 @@ internal sealed class StateRewriter(Release release, GroupRouter router, Payload
             )!;
             await guard.CheckReadAsync(
                 id,
+                state.Stored,
                 new(stored.SerializerId, record.Operation.Layout, stored.Payload),
                 cancellationToken
             );
             var (payload, _) = await guard.AdmitAsync(
                 id,
+                state.Stored,
                 location,
                 writer.SerializerId,
                 Convert(state, stored, writer),

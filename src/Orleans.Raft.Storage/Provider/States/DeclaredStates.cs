@@ -161,7 +161,9 @@ internal static class DeclaredStates
         ParametersOf(grainClass)
             .Select(static one => one.ParameterType)
             .Concat(BasesOf(grainClass))
-            .Any(static type => type.Namespace == "Orleans.Journaling");
+            .Any(IsOfJournaling);
+
+    public static bool IsOfJournaling(Type type) => type.Namespace == "Orleans.Journaling";
 
     private static Shown? Find(Type grainClass, string stateName, string? provider) =>
         StatesOf(grainClass)
@@ -178,7 +180,7 @@ internal static class DeclaredStates
 
     private static bool IsDurableKey(Type grainClass, string stateName) =>
         ParametersOf(grainClass)
-            .Where(static one => one.ParameterType.Namespace == "Orleans.Journaling")
+            .Where(static one => IsOfJournaling(one.ParameterType))
             .Any(one => Equals(one.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key, stateName));
 
     public static IEnumerable<ParameterInfo> ParametersOf(Type grainClass) =>

@@ -72,7 +72,6 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
     private readonly TypeManifestOptions _manifest = services.GetRequiredService<IOptions<TypeManifestOptions>>().Value;
     private readonly CodecProvider _codecs = services.GetRequiredService<CodecProvider>();
     private readonly TypeConverter _names = services.GetRequiredService<TypeConverter>();
-    private readonly IGrainStorageSerializer _serializer = serializer;
 
     /// <inheritdoc/>
     public override IPayloadFormat Format { get; } =
@@ -365,7 +364,7 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
 
         try
         {
-            var blank = TypedSerializer.For(level, _serializer).Write(RuntimeHelpers.GetUninitializedObject(level));
+            var blank = TypedSerializer.For(level, Serializer).Write(RuntimeHelpers.GetUninitializedObject(level));
             return Format
                 .Parse(blank)
                 .Parts!.Exists(static one => uint.Parse(one.Key.Split(':')[1], provider: null) >= FirstHashedId);

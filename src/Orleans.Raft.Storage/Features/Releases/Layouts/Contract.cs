@@ -55,6 +55,8 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
 
     public abstract IPayloadFormat Format { get; }
 
+    public IGrainStorageSerializer Serializer => serializer;
+
     protected StateShapes Shapes => shapes;
 
     /// <summary>What makes it store a member.</summary>
@@ -67,7 +69,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             OrleansGrainStorageSerializer => new BinaryContract(
                 serializer,
                 shapes,
-                services.GetRequiredService<Serializer>().SessionPool.CodecProvider.Services
+                services.GetRequiredService<Serialization.Serializer>().SessionPool.CodecProvider.Services
             ),
             JsonGrainStorageSerializer json => NewtonsoftContract.Of(json, shapes),
             SystemTextJsonGrainStorageSerializer json => SystemTextJsonContract.Of(json, shapes),

@@ -50,6 +50,10 @@ internal sealed class LayoutFamily
 
     public StateLayout? Find(uint tag) => Array.Find(_recorded, one => one.Tag == tag);
 
+    /// <summary>The other layouts that may have written a state. Without a known tag, that is any.</summary>
+    public IEnumerable<StateLayout> WritersOf(uint tag) =>
+        Find(tag) is null ? Others : Others.Where(one => one.Tag == tag);
+
     public bool IsEarlier(StateLayout other) => AncestryOf(Own).Exists(one => one.Tag == other.Tag);
 
     /// <summary>Whether this release is a rollback from another.</summary>

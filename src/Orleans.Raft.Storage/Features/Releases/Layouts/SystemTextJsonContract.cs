@@ -28,6 +28,13 @@ internal sealed class SystemTextJsonContract(
         return options is null ? null : new SystemTextJsonContract(serializer, options, shapes);
     }
 
+    public static Contract Of(JsonSerializerOptions settings, StateShapes shapes)
+    {
+        var options = new JsonSerializerOptions(settings);
+        options.MakeReadOnly(populateMissingResolver: true);
+        return new SystemTextJsonContract(new Converting(options), options, shapes);
+    }
+
     /// <inheritdoc/>
     protected override string Use(Type type, object converter) =>
         (Nullable.GetUnderlyingType(type) ?? type).IsEnum && converter is JsonConverter own && own.CanConvert(type)

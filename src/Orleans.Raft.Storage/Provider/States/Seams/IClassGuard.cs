@@ -13,15 +13,16 @@ internal interface IClassGuard
     /// <exception cref="RaftException">The state must not be written.</exception>
     ValueTask<(ReadOnlyMemory<byte> Payload, uint Layout)> AdmitAsync(
         RaftStateId id,
+        Type stored,
         StateLocation location,
         SerializerId serializer,
         ReadOnlyMemory<byte> payload,
         CancellationToken cancellationToken
     );
 
-    /// <summary>Looks at stored bytes before they are deserialized.</summary>
+    /// <summary>Looks at stored bytes before they are deserialized as a type.</summary>
     /// <exception cref="RaftException">They would be misread.</exception>
-    ValueTask CheckReadAsync(RaftStateId id, StoredPayload stored, CancellationToken cancellationToken);
+    ValueTask CheckReadAsync(RaftStateId id, Type type, StoredPayload stored, CancellationToken cancellationToken);
 }
 
 /// <summary>The bytes of a stored state.</summary>
