@@ -39,7 +39,7 @@ internal sealed partial class Participant<T>
         }
 
         // What it has read must not change before it commits. Only a write keeps other activations from that.
-        var isValid = own is not null && await RoundAsync(mustWrite: true);
+        var isValid = own is not null && await RoundAsync(RoundKind.Write);
         peers.Vote(manager, id, at, isValid ? null : new Refusal(TransactionalStatus.BrokenLock));
     }
 
@@ -114,7 +114,7 @@ internal sealed partial class Participant<T>
         {
             // Without its lock, it cannot commit here. After a write, it cannot commit in another activation either.
             _lock.Release(id);
-            if (await RoundAsync(mustWrite: true))
+            if (await RoundAsync(RoundKind.Write))
             {
                 peers.Cancel(asking, id, at, TransactionalStatus.PresumedAbort);
             }
@@ -125,7 +125,7 @@ internal sealed partial class Participant<T>
     public async Task ConfirmAsync(Guid id)
     {
         await LoadedAsync();
-        var mayWait = !_busy.HasPassed && (_isLazy || (!_isDirty && _nextRound is null));
+        var mayWait = !_busy.HasPassed && (IsDeferred || (!_isDirty && _nextRound is null));
         if (Find(id) is { } own)
         {
             // It has got this state's vote, so those before it have committed too, or are leftovers without events.
@@ -136,7 +136,8 @@ internal sealed partial class Participant<T>
         }
 
         // Also if it is unknown: another activation may have prepared it.
-        if (!await RoundAsync(mustWrite: false, mayWait && _isDirty && _confirmedEvents is []))
+        var kind = mayWait && _isDirty && _confirmedEvents is [] ? RoundKind.Deferred : RoundKind.Check;
+        if (!await RoundAsync(kind))
         {
             throw new RaftUnavailableException($"The state {record.Id} has not stored a commit. {Obstacle}");
         }
@@ -206,7 +207,7 @@ internal sealed partial class Participant<T>
         var aborted = _queue.GetRange(at, first.Stage is TransactionStage.Restored ? 1 : _queue.Count - at);
         _queue.RemoveRange(at, aborted.Count);
         _lock.Break(static holder => holder.HasChange);
-        _isCareful = false;
+        _batching = Batching.Together;
         foreach (var one in aborted)
         {
             _isDirty |= one.MayBeStored || one.IsStoredEarly;
@@ -268,7 +269,7 @@ internal sealed partial class Participant<T>
             Advance();
         }
 
-        bool IsOpen() => !_isStopped && _commits.GetValueOrDefault(id) == commit;
+        bool IsOpen() => !IsStopped && _commits.GetValueOrDefault(id) == commit;
 
         async Task TellAsync(ParticipantId writer)
         {
@@ -279,7 +280,7 @@ internal sealed partial class Participant<T>
         }
     }
 
-    private bool NeedsTicks => !_isStopped && (_waits.Count > 0 || _queue is not [] || _collection is not null);
+    private bool NeedsTicks => !IsStopped && (_waits.Count > 0 || _queue is not [] || _collection is not null);
 
     private void Watch()
     {
@@ -329,7 +330,7 @@ internal sealed partial class Participant<T>
     {
         foreach (var one in _queue.TakeWhile(static (one, at) => at == 0 || one.Stage is TransactionStage.Restored))
         {
-            if (_isStopped || !(one.IsManagedHere || one.Stage is TransactionStage.Voted or TransactionStage.Restored))
+            if (IsStopped || !(one.IsManagedHere || one.Stage is TransactionStage.Voted or TransactionStage.Restored))
             {
                 continue;
             }

@@ -36,7 +36,7 @@ internal sealed partial class Participant<T>
             _queue.Add(PreparedChange.Decode(pending, Deadline.After(TimeSpan.Zero, time)));
         }
 
-        _isLoaded = true;
+        Become(ParticipantPhase.Loaded);
         _failure = null;
         foreach (var (id, commit) in stored.Metadata.CommitRecords)
         {
@@ -51,46 +51,56 @@ internal sealed partial class Participant<T>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         _isDirty |= _collection is not null;
-        _isLazy = false;
+        _nextRound?.RaiseTo(RoundKind.Check);
         Advance();
         await _waits.UntilAsync(() => !_isWorking, Tick).CompletesWithinAsync(Tick, time, cancellationToken);
-        _isStopped = true;
+        Become(ParticipantPhase.Stopped);
         _waits.End(all: true);
-        _nextRound?.TrySetResult(false);
+        _nextRound?.Done.TrySetResult(false);
     }
 
+    // A round that is under way may end after the activation.
+    private void Become(ParticipantPhase phase) => _phase = IsStopped ? _phase : phase;
+
     // Whether a round that begins after this call succeeds, without the record being read again before it.
-    private Task<bool> RoundAsync(bool mustWrite, bool mayWait = false)
+    private Task<bool> RoundAsync(RoundKind kind)
     {
-        if (_isStopped || !_isLoaded)
+        if (!IsLoaded)
         {
             return Task.FromResult(false);
         }
 
-        var round = _nextRound ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-        _mustWrite |= mustWrite;
-        if (mayWait && !_isLazy)
+        var isNew = _nextRound is null;
+        var round = _nextRound ??= new(kind);
+        round.RaiseTo(kind);
+        if (isNew && IsDeferred)
         {
             HurryLaterAsync(round).Ignore();
         }
 
-        _isLazy = mayWait;
         Advance();
-        return round.Task;
+        return round.Done.Task;
     }
 
-    private async Task HurryLaterAsync(TaskCompletionSource<bool> round)
+    private async Task HurryLaterAsync(Round round)
     {
         await Task.Delay(ConfirmationDelay, time);
         if (_nextRound == round)
         {
-            _isLazy = false;
+            round.RaiseTo(RoundKind.Check);
             Advance();
         }
     }
 
+    private bool IsDeferred => _nextRound is { Kind: RoundKind.Deferred };
+
     private bool HasWork =>
-        !_isStopped && (!_isLoaded || (!_isLazy && (_isDirty || _nextRound is not null)) || NewChanges().Any());
+        _phase switch
+        {
+            ParticipantPhase.Unloaded => true,
+            ParticipantPhase.Loaded => (!IsDeferred && (_isDirty || _nextRound is not null)) || NewChanges().Any(),
+            ParticipantPhase.Stopped => false,
+        };
 
     private void Work()
     {
@@ -106,7 +116,7 @@ internal sealed partial class Participant<T>
         RequestContext.Clear();
         while (HasWork)
         {
-            if (!await (_isLoaded ? TryRoundAsync() : TryLoadAsync()))
+            if (!await (IsLoaded ? TryRoundAsync() : TryLoadAsync()))
             {
                 Advance();
                 await Task.Delay(Retries.After(_failures++), time);
@@ -145,7 +155,7 @@ internal sealed partial class Participant<T>
 
         var isAtHead = true;
         var stored = 0;
-        foreach (var one in _queue.Take(_isCareful ? 1 : _queue.Count))
+        foreach (var one in _queue.Take(_batching is Batching.OneByOne ? 1 : _queue.Count))
         {
             isAtHead &= one.MayCommit;
             if (!one.IsManagedHere && ++stored > MaxStoredChanges)
@@ -164,28 +174,33 @@ internal sealed partial class Participant<T>
     private async Task<bool> TryRoundAsync()
     {
         var round = _nextRound;
-        var mustWrite = _mustWrite;
         List<Transaction<T>> changes = [.. NewChanges()];
         var isAlone = changes is [var only] && (_queue is [] || only == _queue[0]);
         _nextRound = null;
-        _mustWrite = false;
-        _isLazy = false;
         try
         {
-            await (
-                _isDirty || changes is not [] ? WriteAsync(changes)
-                : mustWrite ? record.RewriteAsync()
-                : record.CheckAsync()
-            );
+            if (_isDirty || changes is not [])
+            {
+                await WriteAsync(changes);
+            }
+            else if (round is { Kind: RoundKind.Write })
+            {
+                await record.RewriteAsync();
+            }
+            else
+            {
+                await record.CheckAsync();
+            }
+
             _failure = null;
             _failures = 0;
-            round?.SetResult(true);
+            round?.Done.SetResult(true);
             return true;
         }
         catch (Exception exception)
         {
             _failure = exception;
-            round?.SetResult(false);
+            round?.Done.SetResult(false);
             if (exception is InconsistentStateException or OutcomeUnknownException)
             {
                 Forget(exception as OutcomeUnknownException);
@@ -262,7 +277,10 @@ internal sealed partial class Participant<T>
             announced.ForEach(one => AnnounceAsync(one.Key, one.Value).Ignore());
         }
 
-        _isCareful &= _queue is not [];
+        if (_queue is [])
+        {
+            _batching = Batching.Together;
+        }
 
         static bool IsPrepared(Transaction<T> one) =>
             one.MayBeStored || (one.IsStoredEarly && one.Stage is not TransactionStage.Committing);
@@ -284,7 +302,7 @@ internal sealed partial class Participant<T>
         }
         else if (!isAlone && !WriteOutcome.IsPassing(refusal))
         {
-            _isCareful = true;
+            _batching = Batching.OneByOne;
         }
         else if (changes.Find(_queue.Contains) is { } first)
         {
@@ -315,13 +333,12 @@ internal sealed partial class Participant<T>
         _commits.Clear();
         _confirmedEvents.Clear();
         _lock.Break(static _ => true);
-        _nextRound?.TrySetResult(false);
+        _nextRound?.Done.TrySetResult(false);
         _nextRound = null;
         _early = null;
         _collection = null;
-        _isLoaded = false;
         _isDirty = false;
-        _isCareful = false;
-        _isLazy = false;
+        _batching = Batching.Together;
+        Become(ParticipantPhase.Unloaded);
     }
 }

@@ -66,8 +66,11 @@ internal sealed partial class Participant<T>(
 
     // When a write must drop commit records that are no longer needed; null if the record has none.
     private Deadline? _collection;
-    private bool _isWatching;
     private int _waitsForLock;
+
+    // Whether the loop of the rounds runs, and whether that of the ticks does.
+    private bool _isWorking;
+    private bool _isWatching;
 
     private long _sequence;
     private DateTime _latest = DateTime.UnixEpoch;
@@ -75,19 +78,12 @@ internal sealed partial class Participant<T>(
     // Whether the record lacks an outcome that is known here.
     private bool _isDirty;
 
-    // Whether only confirmations wait for a round, which may then wait a moment for a change to store.
-    private bool _isLazy;
-
     // A confirmation that comes before this time shows that the state is busy.
     private Deadline _busy = Deadline.After(TimeSpan.Zero, time);
 
-    // Whether a write with several changes was refused, so that they must be tried one by one.
-    private bool _isCareful;
-    private bool _isLoaded;
-    private bool _isWorking;
-    private bool _isStopped;
-    private bool _mustWrite;
-    private TaskCompletionSource<bool>? _nextRound;
+    private ParticipantPhase _phase;
+    private Batching _batching;
+    private Round? _nextRound;
     private Exception? _failure;
     private int _failures;
 
@@ -150,13 +146,13 @@ internal sealed partial class Participant<T>(
         // It may have failed on an outdated value, which its repetition should not see again.
         if (_lock.Release(id) is not null)
         {
-            RoundAsync(mustWrite: false).Ignore();
+            RoundAsync(RoundKind.Check).Ignore();
         }
     }
 
     /// <inheritdoc/>
     public async Task<TransactionalStatus> CommitReadOnlyAsync(Guid id, AccessCounter accesses, DateTime at) =>
-        TryUnlock(id, accesses, at) is not null && await RoundAsync(mustWrite: true)
+        TryUnlock(id, accesses, at) is not null && await RoundAsync(RoundKind.Write)
             ? TransactionalStatus.Ok
             : TransactionalStatus.BrokenLock;
 
@@ -169,13 +165,13 @@ internal sealed partial class Participant<T>(
 
             // Also those without a vote. The feed would not come back to a record in which one commits later.
             Guid[] open = [.. from one in _queue where one.MayBeStored select one.Id];
-            if (!await UntilAsync(() => _isLoaded && !_queue.Exists(one => open.Contains(one.Id))))
+            if (!await UntilAsync(() => IsLoaded && !_queue.Exists(one => open.Contains(one.Id))))
             {
                 break;
             }
 
             _isDirty |= _collection is not null;
-            if (await RoundAsync(mustWrite: false))
+            if (await RoundAsync(RoundKind.Check))
             {
                 return;
             }
@@ -183,6 +179,10 @@ internal sealed partial class Participant<T>(
 
         throw new RaftUnavailableException($"The state {record.Id} has an open transaction. {Obstacle}");
     }
+
+    private bool IsLoaded => _phase is ParticipantPhase.Loaded;
+
+    private bool IsStopped => _phase is ParticipantPhase.Stopped;
 
     private string Obstacle =>
         _failure is not null ? $"Its last write or read has failed: {_failure.Message}"
@@ -212,7 +212,7 @@ internal sealed partial class Participant<T>(
         }
 
         _waitsForLock++;
-        var isEntered = await UntilAsync(() => _isLoaded && (own = _lock.TryEnter(info, isExclusive)) is not null);
+        var isEntered = await UntilAsync(() => IsLoaded && (own = _lock.TryEnter(info, isExclusive)) is not null);
         _waitsForLock--;
 
         // A writer does not build on restored changes, because an earlier release may have left aborted ones among
@@ -287,16 +287,16 @@ internal sealed partial class Participant<T>(
 
     private Task<bool> UntilAsync(Func<bool> condition)
     {
-        var wait = _isStopped ? Task.FromResult(false) : _waits.UntilAsync(condition, options.LockAcquireTimeout);
+        var wait = IsStopped ? Task.FromResult(false) : _waits.UntilAsync(condition, options.LockAcquireTimeout);
         Watch();
         return wait;
     }
 
     private async ValueTask LoadedAsync()
     {
-        while (!_isLoaded)
+        while (!IsLoaded)
         {
-            if (!await UntilAsync(() => _isLoaded))
+            if (!await UntilAsync(() => IsLoaded))
             {
                 throw new RaftUnavailableException($"The state {record.Id} is not available. {Obstacle}");
             }
