@@ -10,13 +10,18 @@ namespace Orleans.Raft;
 /// <remarks>
 /// Ids come from <see cref="Guid.CreateVersion7()"/>, and so are ordered by time. It keeps those of the last five minutes,
 /// by default at least 256 and at most 16,384. The oldest one is forgotten first, and no id that is as old is accepted
-/// afterwards. So a call never counts twice, however late it is repeated, and whatever the clocks show.
+/// afterwards. So a call never counts twice, however late it is repeated, and whatever the clocks show. Ids from the
+/// future are kept beside those until their time has come, so that they push out no others.
 /// </remarks>
 [GenerateSerializer, Alias("Orleans.Raft.RecentCalls")]
 public sealed class RecentCalls
 {
     private const int MaxIds = 16_384;
     private const int MaxGrowth = 64;
+
+    // How many ids may be further ahead of this silo's clock than is normal between machines.
+    private const int MaxFutureIds = 4096;
+    private const long SkewMilliseconds = 5000;
 
     // Outlasts the eviction of a silo, a few timeouts, and the pauses between a caller's attempts.
     private const long RetentionMilliseconds = 5 * 60 * 1000;
@@ -33,7 +38,8 @@ public sealed class RecentCalls
     /// <param name="id">The caller creates it once, and passes it with each attempt.</param>
     /// <param name="capacity">How many ids to keep whatever their age, at least 1. Those of the last five minutes are kept
     /// beyond that, up to 64 times as many and up to 16,384. Each takes about 20 bytes, or 40 in JSON.</param>
-    /// <exception cref="ArgumentException">The id is not of version 7.</exception>
+    /// <exception cref="ArgumentException">The id is not of version 7. Or it is more than 5 s ahead of this silo's
+    /// clock, and the state has 4,096 such ids.</exception>
     /// <exception cref="OutcomeUnknownException">The id is so old that it may have been forgotten.</exception>
     public bool TryAdd(Guid id, int capacity = 256)
     {
@@ -47,8 +53,9 @@ public sealed class RecentCalls
         Ids.Insert(~place, id);
 
         // An id from a clock that is ahead must not make the others look old, and neither must this silo's clock.
-        var now = Math.Min(MillisecondsOf(id), Platform.Current.Time.GetUtcNow().ToUnixTimeMilliseconds());
-        if (CountExcess(capacity, now) is > 0 and var excess)
+        var now = Now;
+        var excess = CountExcess(CountUntil(now), capacity, Math.Min(MillisecondsOf(id), now));
+        if (excess > 0)
         {
             Forgotten = Ids[excess - 1];
             Ids.RemoveRange(0, excess);
@@ -73,8 +80,21 @@ public sealed class RecentCalls
             );
         }
 
-        return Ids.BinarySearch(id);
+        var place = Ids.BinarySearch(id);
+        var latest = Now + SkewMilliseconds;
+        if (place < 0 && MillisecondsOf(id) > latest && Ids.Count - CountUntil(latest) >= MaxFutureIds)
+        {
+            throw new ArgumentException(
+                $"The call {id} was not applied. Its time is ahead of this silo's clock, and the state remembers "
+                    + $"{MaxFutureIds} such calls already. Correct the clock of the caller or of the silo.",
+                nameof(id)
+            );
+        }
+
+        return place;
     }
+
+    private static long Now => Platform.Current.Time.GetUtcNow().ToUnixTimeMilliseconds();
 
     private static long MillisecondsOf(Guid id)
     {
@@ -83,11 +103,22 @@ public sealed class RecentCalls
         return (long)(BinaryPrimitives.ReadUInt64BigEndian(bytes) >> 16);
     }
 
-    private int CountExcess(int capacity, long now)
+    private int CountUntil(long milliseconds)
+    {
+        var count = Ids.Count;
+        while (count > 0 && MillisecondsOf(Ids[count - 1]) > milliseconds)
+        {
+            count--;
+        }
+
+        return count;
+    }
+
+    private int CountExcess(int count, int capacity, long now)
     {
         var most = capacity >= MaxIds ? capacity : Math.Min(MaxGrowth * capacity, MaxIds);
-        var excess = Math.Max(0, Ids.Count - most);
-        while (Ids.Count - excess > capacity && now - MillisecondsOf(Ids[excess]) > RetentionMilliseconds)
+        var excess = Math.Max(0, count - most);
+        while (count - excess > capacity && now - MillisecondsOf(Ids[excess]) > RetentionMilliseconds)
         {
             excess++;
         }

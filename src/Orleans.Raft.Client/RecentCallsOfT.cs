@@ -26,7 +26,7 @@ public sealed class RecentCalls<TAnswer>
     /// <summary>Finds the answer of an earlier attempt. Returns false if the call is new.</summary>
     /// <param name="id">The caller creates it once, and passes it with each attempt.</param>
     /// <param name="answer">What was given to <see cref="Add"/>.</param>
-    /// <exception cref="ArgumentException">The id is not of version 7.</exception>
+    /// <exception cref="ArgumentException">As for <see cref="RecentCalls.TryAdd"/>.</exception>
     /// <exception cref="OutcomeUnknownException">The id is so old that it may have been forgotten.</exception>
     public bool TryGetAnswer(Guid id, [MaybeNullWhen(false)] out TAnswer answer)
     {
@@ -39,7 +39,8 @@ public sealed class RecentCalls<TAnswer>
     /// <param name="id">The id for which <see cref="TryGetAnswer"/> has returned false.</param>
     /// <param name="answer">The call's answer.</param>
     /// <param name="capacity">As for <see cref="RecentCalls.TryAdd"/>.</param>
-    /// <exception cref="ArgumentException">The id is not of version 7, or is remembered already.</exception>
+    /// <exception cref="ArgumentException"><see cref="TryGetAnswer(Guid, out TAnswer)"/> would throw it, or
+    /// return true.</exception>
     /// <exception cref="OutcomeUnknownException">The id is so old that it may have been forgotten.</exception>
     public void Add(Guid id, TAnswer answer, int capacity = 256)
     {

@@ -92,6 +92,25 @@ public sealed class RetryTests(SharedCluster shared)
         Assert.Equal(Guid.Empty, calls.Forgotten);
     }
 
+    [Theory]
+    [InlineData(4)]
+    [InlineData(256)]
+    public void A_flood_of_ids_from_the_future_harms_only_its_own_calls(int capacity)
+    {
+        var calls = new RecentCalls();
+        var now = DateTimeOffset.UtcNow;
+        var early = Guid.CreateVersion7(now.AddMinutes(-1));
+        Guid[] future = [.. Enumerable.Range(0, 4096).Select(at => Guid.CreateVersion7(now.AddHours(1 + at)))];
+        Assert.All([early, .. future], id => Assert.True(calls.TryAdd(id, capacity)));
+
+        var refused = Guid.CreateVersion7(now.AddHours(1));
+        Assert.Throws<ArgumentException>(() => calls.TryAdd(refused, capacity));
+        Assert.Throws<ArgumentException>(() => new RecentCalls<int> { Ids = calls.Ids }.TryGetAnswer(refused, out _));
+        Assert.All([early, future[0], future[^1]], id => Assert.False(calls.TryAdd(id, capacity)));
+        Assert.True(calls.TryAdd(Guid.CreateVersion7(), capacity));
+        Assert.True(calls.TryAdd(Guid.CreateVersion7(now.AddSeconds(2)), capacity));
+    }
+
     [Fact]
     public void An_answer_stays_with_its_id_until_both_are_forgotten_with_every_serializer()
     {
