@@ -11,7 +11,8 @@ namespace Orleans.Raft;
 /// Ids come from <see cref="Guid.CreateVersion7()"/>, and so are ordered by time. It keeps those of the last five minutes,
 /// by default at least 256 and at most 16,384. The oldest one is forgotten first, and no id that is as old is accepted
 /// afterwards. So a call never counts twice, however late it is repeated, and whatever the clocks show. Ids from the
-/// future are kept beside those until their time has come, so that they push out no others.
+/// future are kept beside those until their time has come, so that they push out no others. For any other GUID or
+/// text, use <see cref="TryAddKey"/>.
 /// </remarks>
 [GenerateSerializer, Alias("Orleans.Raft.RecentCalls")]
 public sealed class RecentCalls
@@ -33,6 +34,10 @@ public sealed class RecentCalls
     /// <summary>The newest id that was forgotten; empty if none was.</summary>
     [Id(1)]
     public Guid Forgotten { get; set; }
+
+    /// <summary>The hashes and times of the keys that are remembered, for serializers; null if there was none.</summary>
+    [Id(2)]
+    public byte[]? Keys { get; set; }
 
     /// <summary>Remembers a call. Returns false if it is a repetition, whose change the state has already.</summary>
     /// <param name="id">The caller creates it once, and passes it with each attempt.</param>
@@ -64,12 +69,34 @@ public sealed class RecentCalls
         return true;
     }
 
+    /// <summary>
+    /// Remembers a call by a key that the caller has chosen, such as an <c>Idempotency-Key</c> header. Returns false if
+    /// it is a repetition. A key that arrives again after <paramref name="keepFor"/> counts as a new call.
+    /// </summary>
+    /// <param name="key">Any text that is not empty, or any GUID as a text. Upper and lower case differ.</param>
+    /// <param name="keepFor">How long it is remembered from its first arrival; more than zero.</param>
+    /// <param name="capacity">How many keys may be remembered at a time, at least 1. Each takes 24 bytes, or 32 in JSON.</param>
+    /// <param name="time">The clock; by default that of the machine.</param>
+    /// <exception cref="RaftBusyException">The key is new, and the capacity is used up. Nothing was changed.</exception>
+    public bool TryAddKey(string key, TimeSpan keepFor, int capacity = KeyBlock.DefaultCapacity, TimeProvider? time = null)
+    {
+        var keys = new KeyBlock(Keys, time);
+        if (keys.Find(key) >= 0)
+        {
+            return false;
+        }
+
+        keys.EnsureRoom(capacity);
+        Keys = keys.With(key, keepFor);
+        return true;
+    }
+
     /// <summary>The place of an id, or the complement of the place that it would get.</summary>
     internal int PlaceOf(Guid id)
     {
         if (id.Version != 7)
         {
-            throw new ArgumentException($"{id} has no time. Create ids with Guid.CreateVersion7().", nameof(id));
+            throw new ArgumentException($"{id} has no time. Create ids with Guid.CreateVersion7(), or pass it as a text key.", nameof(id));
         }
 
         if (id <= Forgotten)

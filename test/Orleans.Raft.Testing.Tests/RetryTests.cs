@@ -1,5 +1,6 @@
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
 using Orleans.Storage;
 using RigApplication;
 using Xunit;
@@ -145,11 +146,60 @@ public sealed class RetryTests(SharedCluster shared)
         });
     }
 
-    // Earlier releases read and write exactly these members.
     [Fact]
-    public void The_stored_form_has_only_the_ids_and_the_newest_forgotten_one() =>
+    public void A_key_is_remembered_from_its_first_arrival_and_never_forgotten_early()
+    {
+        var (calls, time, hour) = (new RecentCalls(), new FakeTimeProvider(), TimeSpan.FromHours(1));
+        var (brief, lasting) = ($"{Guid.NewGuid()}", "order 17");
+        Assert.True(calls.TryAddKey(lasting, TimeSpan.MaxValue, capacity: 2, time));
+        Assert.True(TryAdd(brief));
+
+        time.Advance(hour);
+        Assert.False(TryAdd(brief));
+        Assert.Throws<RaftBusyException>(() => TryAdd("third"));
+
+        time.Advance(TimeSpan.FromMilliseconds(1));
+        Assert.True(TryAdd(brief));
+        Assert.False(TryAdd(lasting));
+        Assert.Equal(2 * 24, calls.Keys!.Length);
+        Assert.Throws<ArgumentException>(() => TryAdd(""));
+
+        bool TryAdd(string key) => calls.TryAddKey(key, hour, capacity: 2, time);
+    }
+
+    [Fact]
+    public void An_answer_stays_with_its_key_with_every_serializer()
+    {
+        var (calls, time) = (new RecentCalls<int>(), new FakeTimeProvider());
+        Assert.All([3, 1, 4, 2], hours => calls.AddKey($"{hours}", hours, TimeSpan.FromHours(hours), time));
+        time.Advance(TimeSpan.FromHours(2.5));
+        calls.AddKey("1", 5, TimeSpan.FromHours(1), time);
+
+        IGrainStorageSerializer[] serializers =
+        [
+            ActivatorUtilities.CreateInstance<JsonGrainStorageSerializer>(_test.Services),
+            ActivatorUtilities.CreateInstance<OrleansGrainStorageSerializer>(_test.Services),
+        ];
+        var json = System.Text.Json.JsonSerializer.Serialize(calls);
+        var copies = serializers
+            .Select(one => one.Deserialize<RecentCalls<int>>(one.Serialize(calls))!)
+            .Append(System.Text.Json.JsonSerializer.Deserialize<RecentCalls<int>>(json)!);
+        Assert.All(copies, copy =>
+        {
+            Assert.Equal(
+                [5, 0, 3, 4],
+                Enumerable.Range(1, 4).Select(key => copy.TryGetAnswer($"{key}", out var answer, time: time) ? answer : 0)
+            );
+            Assert.Throws<RaftBusyException>(() => copy.TryGetAnswer("2", out _, capacity: 3, time));
+            Assert.Throws<ArgumentException>(() => copy.AddKey("3", 0, TimeSpan.FromHours(1), time));
+        });
+    }
+
+    // Earlier releases read and write the first two members, and skip the third.
+    [Fact]
+    public void The_stored_form_has_only_the_ids_the_newest_forgotten_one_and_the_keys() =>
         Assert.Equal(
-            ["<Ids>k__BackingField", "<Forgotten>k__BackingField"],
+            ["<Ids>k__BackingField", "<Forgotten>k__BackingField", "<Keys>k__BackingField"],
             typeof(RecentCalls)
                 .GetFields(BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public)
                 .Select(one => one.Name)
