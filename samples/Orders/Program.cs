@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using Orders;
 using Orleans.Hosting;
 using Orleans.Raft;
-using Orleans.Storage;
 using Samples;
 
 // Orders whose events feed a read model, on three silos that need no database and no broker. The third silo is a
@@ -91,16 +90,7 @@ static async Task<T> RetryAsync<T>(Func<Task<T>> call)
         {
             return await call();
         }
-        catch (Exception exception)
-            when (attempt < 400
-                && exception
-                    is OrleansException
-                        or TimeoutException
-                        or OperationCanceledException
-                        or RaftException
-                        or OutcomeUnknownException
-                        or InconsistentStateException
-            )
+        catch (Exception exception) when (exception.IsWorthRepeating() && attempt < 400)
         {
             await pause.WaitForNextTickAsync();
         }

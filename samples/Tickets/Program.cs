@@ -88,8 +88,7 @@ static async Task<Exception?> TryAsync(Func<Task> call)
         {
             return aborted.InnerException;
         }
-        catch (Exception exception)
-            when (exception is OrleansException or TimeoutException or OperationCanceledException && attempt < 20)
+        catch (Exception exception) when (exception.IsWorthRepeating() && attempt < 20)
         {
             await Task.Delay(Random.Shared.Next(100 * attempt));
         }

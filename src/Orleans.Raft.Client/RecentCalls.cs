@@ -78,7 +78,12 @@ public sealed class RecentCalls
     /// <param name="capacity">How many keys may be remembered at a time, at least 1. Each takes 24 bytes, or 32 in JSON.</param>
     /// <param name="time">The clock; by default that of the machine.</param>
     /// <exception cref="RaftBusyException">The key is new, and the capacity is used up. Nothing was changed.</exception>
-    public bool TryAddKey(string key, TimeSpan keepFor, int capacity = KeyBlock.DefaultCapacity, TimeProvider? time = null)
+    public bool TryAddKey(
+        string key,
+        TimeSpan keepFor,
+        int capacity = KeyBlock.DefaultCapacity,
+        TimeProvider? time = null
+    )
     {
         var keys = new KeyBlock(Keys, time);
         if (keys.Find(key) >= 0)
@@ -96,14 +101,18 @@ public sealed class RecentCalls
     {
         if (id.Version != 7)
         {
-            throw new ArgumentException($"{id} has no time. Create ids with Guid.CreateVersion7(), or pass it as a text key.", nameof(id));
+            throw new ArgumentException(
+                $"{id} has no time. Create ids with Guid.CreateVersion7(), or pass it as a text key.",
+                nameof(id)
+            );
         }
 
         if (id <= Forgotten)
         {
             throw new OutcomeUnknownException(
                 $"The call {id} is older than the {Ids.Count} that the state remembers, so an earlier attempt may have "
-                    + "been applied. This one was not. Check the caller's clock, or raise the capacity in RecentCalls.TryAdd."
+                    + "been applied. This one was not. Check the caller's clock, or raise the capacity in RecentCalls.TryAdd.",
+                new ArgumentOutOfRangeException(nameof(id))
             );
         }
 

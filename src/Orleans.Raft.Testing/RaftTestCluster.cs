@@ -111,8 +111,8 @@ public sealed class RaftTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes a call as a client does that does not give up: up to ten times, while it fails with an
-    /// <see cref="OrleansException"/>, as all errors of the storage are, or with a <see cref="TimeoutException"/>.
+    /// Makes a call as a client does that does not give up: up to ten times, while its failure
+    /// <see cref="RaftRetries.IsWorthRepeating">is worth repeating</see>.
     /// </summary>
     /// <param name="call">The call.</param>
     public static async Task RetryAsync(Func<Task> call)
@@ -125,7 +125,7 @@ public sealed class RaftTestCluster : IAsyncDisposable
                 await call();
                 return;
             }
-            catch (Exception error) when (attempt < MaxAttempts && error is OrleansException or TimeoutException)
+            catch (Exception error) when (attempt < MaxAttempts && error.IsWorthRepeating())
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(attempt * attempt), Waits.Time);
             }

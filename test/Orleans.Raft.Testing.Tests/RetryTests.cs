@@ -2,6 +2,7 @@ using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Storage;
+using Orleans.Transactions;
 using RigApplication;
 using Xunit;
 
@@ -58,6 +59,57 @@ public sealed class RetryTests(SharedCluster shared)
         var ids = Enumerable.Range(0, 1200).Select(_ => Guid.CreateVersion7()).OrderDescending().ToArray();
         await Task.WhenAll(ids.Select(id => RaftTestCluster.RetryAsync(() => Jar.DepositAsync(id))));
         Assert.Equal(12_000, await Jar.GetCentsAsync());
+    }
+
+    [Fact]
+    public void Only_a_failure_that_may_pass_is_worth_repeating_also_as_the_cause_of_an_abort()
+    {
+        Exception[] passing =
+        [
+            new TimeoutException(),
+            new SiloUnavailableException(),
+            new InconsistentStateException(),
+            new RaftUnavailableException(""),
+            new RaftBusyException(""),
+            new RaftIndexNotReadyException(""),
+            new OutcomeUnknownException(""),
+            new OperationCanceledException(),
+            new OrleansCascadingAbortException("id"),
+            new OrleansTransactionTransientFailureException("id", ""),
+            new OrleansTransactionInDoubtException("id"),
+            new OrleansStartTransactionFailedException(new OrleansTransactionOverloadException()),
+            new AggregateException(new TimeoutException()),
+        ];
+        Exception[] final =
+        [
+            new InvalidOperationException("The application refuses it.", new TimeoutException()),
+            new RaftDuplicateValueException("", "email"),
+            new OperationCanceledException(new CancellationToken(canceled: true)),
+            new OrleansReadOnlyViolatedException("id"),
+            new OrleansTransactionsDisabledException(),
+            new AggregateException(new TimeoutException(), new FormatException()),
+            Record.Exception(() => new RecentCalls { Forgotten = Guid.AllBitsSet }.TryAdd(Guid.CreateVersion7())),
+        ];
+        Assert.All(passing.Concat(passing.Select(Aborted)), static one => Assert.True(one.IsWorthRepeating()));
+        Assert.All(final.Concat(final.Select(Aborted)), static one => Assert.False(one.IsWorthRepeating()));
+
+        static Exception Aborted(Exception cause) => new OrleansTransactionAbortedException("id", cause);
+    }
+
+    [Fact]
+    public async Task The_test_cluster_does_not_repeat_a_call_whose_id_is_forgotten()
+    {
+        var id = Guid.CreateVersion7();
+        await _test.SeedStateAsync(Jar, new Wallet { Calls = new() { Forgotten = id } });
+        var attempts = 0;
+        await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            RaftTestCluster.RetryAsync(() =>
+            {
+                attempts++;
+                return Jar.DepositAsync(id);
+            })
+        );
+        Assert.Equal(1, attempts);
     }
 
     [Theory]
@@ -188,7 +240,9 @@ public sealed class RetryTests(SharedCluster shared)
         {
             Assert.Equal(
                 [5, 0, 3, 4],
-                Enumerable.Range(1, 4).Select(key => copy.TryGetAnswer($"{key}", out var answer, time: time) ? answer : 0)
+                Enumerable
+                    .Range(1, 4)
+                    .Select(key => copy.TryGetAnswer($"{key}", out var answer, time: time) ? answer : 0)
             );
             Assert.Throws<RaftBusyException>(() => copy.TryGetAnswer("2", out _, capacity: 3, time));
             Assert.Throws<ArgumentException>(() => copy.AddKey("3", 0, TimeSpan.FromHours(1), time));

@@ -1,22 +1,26 @@
+using Orleans.Raft;
+using Polly;
+using Polly.Retry;
+
 namespace RigApplication;
 
 // The example of docs/guarantees.md#retrying-a-call.
 public static class Calls
 {
+    private static readonly RetryStrategyOptions Options = new()
+    {
+        ShouldHandle = attempt => ValueTask.FromResult(attempt.Outcome.Exception.IsWorthRepeating()),
+        MaxRetryAttempts = 30,
+        Delay = TimeSpan.FromMilliseconds(200),
+        BackoffType = DelayBackoffType.Linear,
+        UseJitter = true,
+    };
+
+    private static readonly ResiliencePipeline Retries = new ResiliencePipelineBuilder().AddRetry(Options).Build();
+
     public static async Task RetryAsync(Func<Guid, Task> call)
     {
         var id = Guid.CreateVersion7();
-        for (var attempt = 1; ; attempt++)
-        {
-            try
-            {
-                await call(id);
-                return;
-            }
-            catch (Exception error) when (attempt < 30 && error is OrleansException or TimeoutException)
-            {
-                await Task.Delay(Random.Shared.Next(400 * attempt));
-            }
-        }
+        await Retries.ExecuteAsync(async _ => await call(id));
     }
 }

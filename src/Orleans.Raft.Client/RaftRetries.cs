@@ -1,0 +1,61 @@
+using Orleans.Serialization;
+
+namespace Orleans.Raft;
+
+/// <summary>Tells the failures of a grain call that may pass from those that are final.</summary>
+public static class RaftRetries
+{
+    // Their packages are not among those that a client needs.
+    private const string IndexNotReady = "Orleans.Raft.RaftIndexNotReadyException";
+    private const string Transactions = "Orleans.Transactions";
+
+    /// <summary>
+    /// Whether the same call may succeed after a pause. That is so after a timeout, a lost silo, an unavailable or busy
+    /// group, a conflict, an incomplete index, a lost lock and an unknown outcome. It is not so after a final refusal,
+    /// such as a duplicate value or the application's own exception, or after the caller's own cancellation. An aborted
+    /// transaction is judged by its cause.
+    /// </summary>
+    /// <remarks>
+    /// The failed attempt may have been applied. Repeat only a call that is harmless twice, or that has an id for
+    /// <see cref="RecentCalls"/>.
+    /// </remarks>
+    /// <param name="exception">What the call has thrown. Null gives false.</param>
+    public static bool IsWorthRepeating(this Exception? exception) =>
+        exception switch
+        {
+            RaftUnavailableException or RaftBusyException or TimeoutException => true,
+            RaftException => IsIndexNotReady(exception.GetType().FullName),
+            UnavailableExceptionFallbackException unknown => IsIndexNotReady(unknown.ExceptionType),
+
+            // An id that RecentCalls has forgotten never comes back.
+            OutcomeUnknownException => exception.InnerException is not ArgumentOutOfRangeException,
+
+            // Orleans also cancels the calls that it can't place in time.
+            OperationCanceledException canceled => !canceled.CancellationToken.IsCancellationRequested,
+            AggregateException all => all.InnerExceptions.Count > 0 && all.InnerExceptions.All(IsWorthRepeating),
+            OrleansException when exception.GetType().Namespace is Transactions => IsPassingInTransaction(exception),
+            OrleansException => exception.InnerException is not SerializerException,
+            _ => false,
+        };
+
+    private static bool IsIndexNotReady(string? type) =>
+        type?.StartsWith(IndexNotReady, StringComparison.Ordinal) is true;
+
+    private static bool IsPassingInTransaction(Exception exception)
+    {
+        for (var type = exception.GetType(); type is not null; type = type.BaseType)
+        {
+            if (
+                type.Name
+                is "OrleansTransactionTransientFailureException"
+                    or "OrleansTransactionInDoubtException"
+                    or "OrleansTransactionOverloadException"
+            )
+            {
+                return true;
+            }
+        }
+
+        return exception.InnerException.IsWorthRepeating();
+    }
+}
