@@ -117,6 +117,18 @@ public sealed partial class StateKindTests
         Assert.Equal(nameof(TransactionalStatus.BrokenLock), await _sent.Reader.ReadAsync());
     }
 
+    [Theory]
+    [InlineData(2, 10)]
+    [InlineData(60, 10)]
+    [InlineData(8, 1800)]
+    public async Task A_lock_lasts_for_the_longer_of_the_lock_timeout_and_the_transactions_time(int option, int own)
+    {
+        var agent = Test.Services.GetRequiredService<ITransactionAgent>();
+        var info = await agent.StartTransaction(readOnly: false, TimeSpan.FromSeconds(own));
+        var held = new TransactionLock<Tally>(new() { LockTimeout = TimeSpan.FromSeconds(option) }, new FakeTimeProvider());
+        Assert.Equal(Math.Max(option, own), held.TryEnter(info, isExclusive: true)!.Limit.Left.TotalSeconds);
+    }
+
     // Orleans' own participant leaves such a record: the aborted change has the higher number, and the earlier time.
     [Fact]
     public async Task An_aborted_change_does_not_take_a_later_committed_one_along()

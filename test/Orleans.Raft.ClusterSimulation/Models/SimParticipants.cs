@@ -23,19 +23,22 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
 {
     public const string State = "trail";
 
-    private static readonly TransactionalStateOptions Options = new()
-    {
-        LockTimeout = Seconds(0.5),
-        LockAcquireTimeout = Seconds(1),
-        PrepareTimeout = Seconds(4),
-        ConfirmationRetryDelay = Seconds(1),
-    };
-
     private readonly World _world = cluster.World;
     private readonly Dictionary<string, List<Activation>> _activations = [];
 
     /// <summary>Whether calls arrive in time, at the newest activation.</summary>
     public bool IsCalm { get; set; }
+
+    public TransactionalStateOptions Options { get; init; } =
+        new()
+        {
+            LockTimeout = Seconds(0.5),
+            LockAcquireTimeout = Seconds(1),
+            PrepareTimeout = Seconds(4),
+            ConfirmationRetryDelay = Seconds(1),
+        };
+
+    public Func<Trail, string[]>? UniqueValuesOf { get; init; }
 
     public static ParticipantId IdOf(string name) =>
         new(name, null!, ParticipantId.Role.Resource | ParticipantId.Role.Manager | ParticipantRoles.Ours);
@@ -72,6 +75,20 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
     public void Send(ParticipantId target, string what, Func<Participant<Trail>, Task> method) =>
         _world.Outside.After(TimeSpan.Zero, () => _world.Spawn(() => CallAsync(target.Name, what, method)));
 
+    /// <summary>Reads a state's record without an activation.</summary>
+    public Task<TransactionalStateRecord<Trail>> StoredAsync(string name) =>
+        cluster.CallAsync(silo => RecordOf(silo, name, doWritesShow: false).LoadAsync());
+
+    private static ParticipantRecord<Trail> RecordOf(SimSilo silo, string name, bool doWritesShow) =>
+        new(
+            new(GrainId.Create(State, name), State),
+            silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage),
+            silo.Services.GetRequiredKeyedService<GroupRouter>(SiloServices.Storage)
+        )
+        {
+            DoWritesShow = doWritesShow,
+        };
+
     private bool Happens(int percent) => !IsCalm && _world.Random.Percent(percent);
 
     private async Task<Activation> RouteAsync(string name)
@@ -84,14 +101,7 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
         }
 
         var silo = await cluster.AnyAsync();
-        var record = new ParticipantRecord<Trail>(
-            new(GrainId.Create(State, name), State),
-            silo.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage),
-            silo.Services.GetRequiredKeyedService<GroupRouter>(SiloServices.Storage)
-        )
-        {
-            DoWritesShow = _world.Random.Percent(50),
-        };
+        var record = RecordOf(silo, name, doWritesShow: _world.Random.Percent(50));
         var peers = new Peers(this, IdOf(name), silo.Process.Time);
         var participant = new Participant<Trail>(
             IdOf(name),
@@ -101,7 +111,10 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
             silo.Process.Time,
             new(peers),
             static one => new() { Numbers = [.. one.Numbers] }
-        );
+        )
+        {
+            UniqueValuesOf = UniqueValuesOf,
+        };
         all.Add(new(silo, participant, (all.LastOrDefault()?.Number ?? 0) + 1));
         return all[^1];
     }

@@ -280,7 +280,7 @@ internal sealed partial class Participant<T>
         }
     }
 
-    private bool NeedsTicks => !IsStopped && (_waits.Count > 0 || _queue is not [] || _collection is not null);
+    private bool NeedsTicks => !IsStopped && (_waits.Count > 0 || _queue is not [] || _early is not null || _collection is not null);
 
     private void Watch()
     {
@@ -307,7 +307,9 @@ internal sealed partial class Participant<T>
     {
         // The calls that wait for a message would keep the activation from ending, and the next one from beginning.
         var isLeaving = IsLeaving?.Invoke() is true;
-        if (_waitsForLock > 0)
+
+        // A lock beyond its limit stays only while it withholds neither the state nor a unique value from others.
+        if (_waitsForLock > 0 || _early is not null)
         {
             _lock.Break(static holder => holder.Limit.HasPassed);
         }

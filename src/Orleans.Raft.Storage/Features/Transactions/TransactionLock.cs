@@ -45,10 +45,11 @@ internal sealed class TransactionLock<T>(TransactionalStateOptions options, Time
             }
 
             _admitted = _holders is [] ? 1 : _admitted + 1;
+            var granted = TransactionTime.Of(info);
             own = new(info.TransactionId)
             {
                 Priority = info.Priority,
-                Limit = Deadline.After(options.LockTimeout, time),
+                Limit = Deadline.After(granted > options.LockTimeout ? granted : options.LockTimeout, time),
             };
             _holders.Add(own);
         }
