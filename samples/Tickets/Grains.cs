@@ -112,7 +112,7 @@ internal sealed class OrderGrain(
         .On("by-user", order => order.User)
         .ThenBy(order => order.Seat);
 
-    // All purchases lock their grains in this order, so none waits for another in a circle.
+    // All purchases lock their grains in this order, so none is aborted for a deadlock.
     public async Task Buy(string user, int seat, int cents)
     {
         if (await state.PerformRead(order => order.User is null))

@@ -117,6 +117,31 @@ public sealed partial class StateKindTests
         Assert.Equal(nameof(TransactionalStatus.BrokenLock), await _sent.Reader.ReadAsync());
     }
 
+    [Fact]
+    public async Task A_deadlock_aborts_its_younger_transaction_and_says_so()
+    {
+        const TaskCreationOptions Later = TaskCreationOptions.RunContinuationsAsynchronously;
+        var (first, second) = (Joint(Bare, "a"), Joint(Bare, "b"));
+        var (olderHolds, youngerHolds) = (new TaskCompletionSource(Later), new TaskCompletionSource(Later));
+        var older = CrossAsync(1, first, olderHolds, youngerHolds.Task, second);
+        await olderHolds.Task;
+        var younger = CrossAsync(2, second, youngerHolds, Task.CompletedTask, first);
+
+        var abort = await Assert.ThrowsAsync<OrleansTransactionTransientFailureException>(() => younger);
+        Assert.Contains("deadlock", abort.Message, StringComparison.Ordinal);
+        await older;
+        Assert.Equal([1, 1], (await first.ListAsync()).Concat(await second.ListAsync()));
+
+        Task CrossAsync(int number, IJointTallyGrain held, TaskCompletionSource holds, Task go, IJointTallyGrain wanted) =>
+            Test.Services.GetRequiredService<ITransactionClient>().RunTransaction(TransactionOption.Create, async () =>
+                {
+                    await held.AddJointlyAsync(number, null);
+                    holds.SetResult();
+                    await go;
+                    await wanted.AddJointlyAsync(number, null);
+                });
+    }
+
     [Theory]
     [InlineData(2, 10)]
     [InlineData(60, 10)]
@@ -125,7 +150,7 @@ public sealed partial class StateKindTests
     {
         var agent = Test.Services.GetRequiredService<ITransactionAgent>();
         var info = await agent.StartTransaction(readOnly: false, TimeSpan.FromSeconds(own));
-        var held = new TransactionLock<Tally>(new() { LockTimeout = TimeSpan.FromSeconds(option) }, new FakeTimeProvider());
+        var held = new TransactionLock<Tally>(new() { LockTimeout = TimeSpan.FromSeconds(option) }, new FakeTimeProvider(), new Messages(_sent).Report);
         Assert.Equal(Math.Max(option, own), held.TryEnter(info, isExclusive: true)!.Limit.Left.TotalSeconds);
     }
 
@@ -230,6 +255,8 @@ public sealed partial class StateKindTests
 
         public void Cancel(ParticipantId participant, Guid id, DateTime at, TransactionalStatus status) =>
             sent.TryWrite("cancel");
+
+        public void Report(StalledLock stalled) => sent.TryWrite("report");
 
         public Task<bool> TryConfirmAsync(ParticipantId participant, Guid id, DateTime at) =>
             Task.FromResult(!sent.TryWrite("confirm"));

@@ -26,6 +26,8 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
     private readonly World _world = cluster.World;
     private readonly Dictionary<string, List<Activation>> _activations = [];
 
+    private WaitGraph Graph => field ??= new(_world.Outside.Time);
+
     /// <summary>Whether calls arrive in time, at the newest activation.</summary>
     public bool IsCalm { get; set; }
 
@@ -46,9 +48,7 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
     /// <summary>Calls a state. False if the call or its answer was lost, or if it has failed.</summary>
     public async Task<bool> CallAsync(string name, string what, Func<Participant<Trail>, Task> method)
     {
-        await _world.WaitAsync(
-            Happens(3) ? _world.Random.Between(Millis(100), Seconds(3)) : load.CallTime * _world.Random.NextDouble() / 4
-        );
+        await TravelAsync();
         if (Happens(2))
         {
             return false;
@@ -88,6 +88,33 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
         {
             DoWritesShow = doWritesShow,
         };
+
+    private async Task ReportAsync(ParticipantId state, StalledLock stalled)
+    {
+        await TravelAsync();
+        if (Happens(2))
+        {
+            return;
+        }
+
+        foreach (var victim in Graph.Add(state, stalled))
+        {
+            _world.Count("transactions: a deadlock is found");
+            Send(victim.State, $"end of the wait of {victim.Id:N}", one =>
+            {
+                one.EndWait(victim.Id, victim.Holder);
+                return Task.CompletedTask;
+            });
+        }
+    }
+
+    private void Report(ParticipantId state, StalledLock stalled) =>
+        _world.Outside.After(TimeSpan.Zero, () => _world.Spawn(() => ReportAsync(state, stalled)));
+
+    private Task TravelAsync() =>
+        _world.WaitAsync(
+            Happens(3) ? _world.Random.Between(Millis(100), Seconds(3)) : load.CallTime * _world.Random.NextDouble() / 4
+        );
 
     private bool Happens(int percent) => !IsCalm && _world.Random.Percent(percent);
 
@@ -151,6 +178,8 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
 
         public void Cancel(ParticipantId participant, Guid id, DateTime at, TransactionalStatus status) =>
             all.Send(participant, $"cancel {id:N}", one => one.CancelAsync(id));
+
+        public void Report(StalledLock stalled) => all.Report(self, stalled);
 
         public Task<bool> TryConfirmAsync(ParticipantId participant, Guid id, DateTime at) =>
             all.CallFromSiloAsync(participant.Name, $"confirm {id:N}", one => one.ConfirmAsync(id));

@@ -45,6 +45,63 @@ internal static class TransactionScenarios
         Assert.Empty((await states.StoredAsync("a")).PendingStates);
     }
 
+    /// <summary>Each member holds one state, and wants the next. A still younger transaction waits beside them.</summary>
+    [Scenario(Seeds = 2)]
+    public static async Task Only_the_youngest_member_of_a_deadlock_aborts_and_it_does_so_at_once(World world)
+    {
+        using var silos = await StartAsync(world);
+        var states = new SimParticipants(silos.Cluster, new(silos.Cluster)) { IsCalm = true, Options = new() };
+        foreach (var size in (int[])[2, 3, 4, 7])
+        {
+            int[] ring = [.. Enumerable.Range(10 * size, size).OrderBy(_ => world.Random.Next())];
+            var members = Array.ConvertAll(ring, Begin);
+            for (var at = 0; at < size; at++)
+            {
+                Assert.True(await AppendAsync(states, members[at], $"{ring[at]}"));
+            }
+
+            var beside = AppendLastAsync(states, Begin(1000 + size), $"{ring[0]}");
+            await world.WaitAsync(Millis(50));
+            var began = world.Now;
+            var results = await Task.WhenAll(
+                members.Select((member, at) => AppendLastAsync(states, member, $"{ring[(at + 1) % size]}"))
+            );
+            Assert.Equal(ring.Select(number => number != ring.Max()), results);
+            Assert.True(await beside);
+            Assert.InRange(world.Now - began, TimeSpan.Zero, Millis(100));
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task Transactions_that_wait_for_long_in_no_cycle_do_not_abort(World world)
+    {
+        using var silos = await StartAsync(world);
+        var states = new SimParticipants(silos.Cluster, new(silos.Cluster)) { IsCalm = true, Options = new() };
+        var (first, slow, last) = (Begin(1), Begin(2), Begin(3));
+        Assert.True(await AppendAsync(states, slow, "a"));
+        Assert.True(await AppendAsync(states, first, "b"));
+        var waiting = Task.WhenAll(AppendLastAsync(states, first, "a"), AppendLastAsync(states, last, "b"));
+        await world.WaitAsync(Seconds(6));
+        Assert.True(await AppendLastAsync(states, slow, "a"));
+        Assert.All(await waiting, Assert.True);
+    }
+
+    // The transaction then gives up its locks.
+    private static async Task<bool> AppendLastAsync(SimParticipants states, TransactionInfo info, string name)
+    {
+        var isDone = await AppendAsync(states, info, name);
+        foreach (var participant in info.Participants.Keys)
+        {
+            states.Send(participant, $"abort {info.Id}", state =>
+            {
+                state.Abort(info.TransactionId);
+                return Task.CompletedTask;
+            });
+        }
+
+        return isDone;
+    }
+
     private static async Task<Scene> StartAsync(World world)
     {
         var silos = new Scene(world, 3, static orleans => orleans.AddNotes(groups: 1));

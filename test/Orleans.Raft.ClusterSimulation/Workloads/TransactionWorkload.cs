@@ -73,7 +73,7 @@ internal sealed class TransactionWorkload(SimCluster cluster, Load load) : IWork
         one.Outcome = await RunAsync(
             _states,
             one,
-            _world.Random.Percent(95) ? [.. used.Order(StringComparer.Ordinal)] : used
+            _world.Random.Percent(70) ? [.. used.Order(StringComparer.Ordinal)] : used
         );
         one.Ended = _world.Now;
         _world.Tell(

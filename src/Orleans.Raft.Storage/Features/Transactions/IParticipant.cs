@@ -36,6 +36,9 @@ internal interface IParticipant
     /// <summary>From the manager: it has aborted.</summary>
     Task CancelAsync(Guid id);
 
+    /// <summary>From the <see cref="WaitGraph"/>: it must abort if it still waits here for that holder.</summary>
+    void EndWait(Guid id, Guid holder);
+
     /// <inheritdoc cref="States.ITransactionSettler.SettleAsync" path="/*[not(self::param)]"/>
     Task SettleAsync();
 }
@@ -50,6 +53,9 @@ internal interface ITransactionPeers
     void Prepare(ParticipantId participant, Guid id, DateTime at, AccessCounter accesses);
 
     void Cancel(ParticipantId participant, Guid id, DateTime at, TransactionalStatus status);
+
+    /// <summary>To the <see cref="WaitGraph"/>.</summary>
+    void Report(StalledLock stalled);
 
     /// <summary>Whether the participant has answered that it has stored the commit.</summary>
     Task<bool> TryConfirmAsync(ParticipantId participant, Guid id, DateTime at);

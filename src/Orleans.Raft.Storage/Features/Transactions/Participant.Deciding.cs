@@ -309,7 +309,7 @@ internal sealed partial class Participant<T>
         var isLeaving = IsLeaving?.Invoke() is true;
 
         // A lock beyond its limit stays only while it withholds neither the state nor a unique value from others.
-        if (_waitsForLock > 0 || _early is not null)
+        if (_lock.HasWaiters || _early is not null)
         {
             _lock.Break(static holder => holder.Limit.HasPassed);
         }
@@ -322,6 +322,7 @@ internal sealed partial class Participant<T>
             AbortFrom(first, new(isLeaving ? TransactionalStatus.BrokenLock : TransactionalStatus.PrepareTimeout));
         }
 
+        _lock.ReportSoon();
         Remind();
         _isDirty |= _collection is { HasPassed: true };
         Advance();

@@ -48,7 +48,7 @@ internal sealed partial class Participant<T>(
 ) : IParticipant
     where T : class, new()
 {
-    private readonly TransactionLock<T> _lock = new(options, time);
+    private readonly TransactionLock<T> _lock = new(options, time, peers.Report);
     private readonly ConditionWaits _waits = new(time);
     private readonly List<Transaction<T>> _queue = [];
 
@@ -66,7 +66,6 @@ internal sealed partial class Participant<T>(
 
     // When a write must drop commit records that are no longer needed; null if the record has none.
     private Deadline? _collection;
-    private int _waitsForLock;
 
     // Whether the loop of the rounds runs, and whether that of the ticks does.
     private bool _isWorking;
@@ -151,6 +150,13 @@ internal sealed partial class Participant<T>(
     }
 
     /// <inheritdoc/>
+    public void EndWait(Guid id, Guid holder)
+    {
+        _lock.Refuse(id, holder);
+        Advance();
+    }
+
+    /// <inheritdoc/>
     public async Task<TransactionalStatus> CommitReadOnlyAsync(Guid id, AccessCounter accesses, DateTime at) =>
         TryUnlock(id, accesses, at) is not null && await RoundAsync(RoundKind.Write)
             ? TransactionalStatus.Ok
@@ -189,7 +195,7 @@ internal sealed partial class Participant<T>(
         : IsLeaving?.Invoke() is true ? "Its grain is being deactivated."
         : _queue is [{ IsManagedHere: false } head, ..]
             ? $"It waits for the outcome of transaction {head.Id} from {head.Manager.Reference?.GrainId}."
-        : "Other transactions keep it locked. Let all transactions use their grains in the same order.";
+        : "Other transactions keep it locked. Make them shorter, or let fewer of them use this state.";
 
     private async Task<TResult> AccessAsync<TResult>(
         TransactionInfo info,
@@ -211,9 +217,24 @@ internal sealed partial class Participant<T>(
             throw new OrleansTransactionLockUpgradeException(info.Id);
         }
 
-        _waitsForLock++;
-        var isEntered = await UntilAsync(() => IsLoaded && (own = _lock.TryEnter(info, isExclusive)) is not null);
-        _waitsForLock--;
+        var request = new LockRequest(info, isExclusive);
+        var isEntered = await UntilAsync(() => IsLoaded && _lock.TryDecide(request));
+        _lock.Withdraw(request);
+        if (request.Stage is LockRequestStage.Refused)
+        {
+            Abort(id);
+            throw new OrleansTransactionTransientFailureException(
+                info.Id,
+                $"Transaction {id} has aborted as the youngest member of a deadlock at the state {record.Id}. Repeat it."
+            );
+        }
+
+        // It may have lost the lock again before this call has continued.
+        own = _lock.Find(id);
+        if (isEntered && (own is null || (isExclusive && !own.IsExclusive)))
+        {
+            throw Broken();
+        }
 
         // A writer does not build on restored changes, because an earlier release may have left aborted ones among
         // them.

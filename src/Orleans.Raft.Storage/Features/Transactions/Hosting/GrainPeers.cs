@@ -42,6 +42,22 @@ internal sealed partial class GrainPeers(ParticipantId self, IGrainFactory grain
     public Task<bool> TryConfirmAsync(ParticipantId participant, Guid id, DateTime at) =>
         TrySendAsync(Confirm, participant, [id, at]);
 
+    /// <inheritdoc/>
+    public void Report(StalledLock stalled) => ReportAsync(stalled).Ignore();
+
+    private async Task ReportAsync(StalledLock stalled)
+    {
+        try
+        {
+            RequestContext.Clear();
+            await grains.GetGrain<IDeadlockGrain>(0).ReportAsync(self, stalled);
+        }
+        catch (Exception exception)
+        {
+            LogNotReported(self.Reference.GrainId.Type, exception.Message);
+        }
+    }
+
     private async Task<bool> TrySendAsync<TExtension>(
         TransactionCall<TExtension> call,
         ParticipantId target,
@@ -82,4 +98,11 @@ internal sealed partial class GrainPeers(ParticipantId self, IGrainFactory grain
             + "be told again. {Reason}"
     )]
     private partial void LogNotSent(GrainType grainType, GrainId grain, object? transaction, string reason);
+
+    [LoggerMessage(
+        3,
+        LogLevel.Warning,
+        "Grain type {GrainType}: a wait for a lock was not reported, so a deadlock may last until its timeout. {Reason}"
+    )]
+    private partial void LogNotReported(GrainType grainType, string reason);
 }

@@ -45,6 +45,13 @@ internal sealed class TransactionEndpoint(Dictionary<string, IParticipant> parti
         );
 
     /// <inheritdoc/>
+    public Task EndWaitAsync(string stateName, Guid id, Guid holder)
+    {
+        Find(stateName)?.EndWait(id, holder);
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
     public Task<TransactionalStatus> CommitReadOnly(
         string resourceId,
         Guid transactionId,

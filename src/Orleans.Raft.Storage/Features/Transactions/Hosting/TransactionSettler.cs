@@ -20,6 +20,12 @@ internal interface ISettlingExtension : IGrainExtension
     [AlwaysInterleave]
     [Alias("FindRefusal")]
     Task<Exception?> FindRefusalAsync(string transactionId);
+
+    /// <summary>Passes <see cref="IParticipant.EndWait"/> to one state of the grain.</summary>
+    [AlwaysInterleave]
+    [OneWay]
+    [Alias("EndWait")]
+    Task EndWaitAsync(string stateName, Guid id, Guid holder);
 }
 
 /// <inheritdoc/>
