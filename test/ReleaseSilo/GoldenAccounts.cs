@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Concurrency;
 using Orleans.Raft;
 using Orleans.Transactions;
 using Orleans.Transactions.Abstractions;
@@ -167,7 +168,7 @@ internal sealed class UserGrain([PersistentState("user", "raft")] IPersistentSta
     }
 }
 
-[GrainType("account")]
+[GrainType("account"), Reentrant]
 internal sealed class AccountGrain([TransactionalState("balance", "raft")] ITransactionalState<Balance> balance)
     : Grain,
         IAccount

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using Orleans.Concurrency;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Providers.Streams.Common;
@@ -159,6 +160,7 @@ public sealed class GatedCount
     public int Value { get; set; }
 }
 
+[Reentrant]
 public sealed class GatedGrain([TransactionalState("count", "raft")] ITransactionalState<GatedCount> count)
     : Grain,
         IGatedGrain

@@ -79,12 +79,13 @@ internal static class UnsettledIndex
             ? new(Create(new(grain, type, stateName, state.Type), type), type)
             : null;
 
-    // Orleans' UseTransactions adds the clock.
-    private static bool IsSwept(string provider, IServiceProvider services) =>
+    /// <summary>Whether our participants serve a provider. Orleans' <c>UseTransactions</c> adds the clock.</summary>
+    public static bool IsSwept(string provider, IServiceProvider services) =>
         services.GetService<IClock>() is not null
         && services.GetRequiredService<ITransactionSettler>().Serves(provider);
 
-    private static IEnumerable<Type> ClassesOf(IServiceProvider services) =>
+    /// <summary>The silo's grain classes.</summary>
+    public static IEnumerable<Type> ClassesOf(IServiceProvider services) =>
         services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? [];
 
     private static IEnumerable<DeclaredStates.Shown> StatesOf(Type grain, string provider) =>

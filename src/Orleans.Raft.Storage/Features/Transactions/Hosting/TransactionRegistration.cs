@@ -36,6 +36,7 @@ internal static class TransactionRegistration
         services.AddSummarizedLog<GrainPeers>(["GrainType"]);
         services.AddSummarizedLog<TransactionSweeper>([]);
         services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, TransactionSweeper>();
+        services.AddTransient<IConfigurationValidator, ReentrancyCheck>();
 
         // An application's own factory stays.
         if (
