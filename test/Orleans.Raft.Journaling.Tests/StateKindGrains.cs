@@ -29,6 +29,9 @@ public interface IJointTallyGrain : ITallyGrain
     /// <summary>Clears both states in the same way. The number goes to the outbox.</summary>
     [Transaction(TransactionOption.CreateOrJoin)]
     Task ClearJointlyAsync(int number, IJointTallyGrain? other);
+
+    [Transaction(TransactionOption.Join)]
+    Task<int> SumJointlyAsync();
 }
 
 public interface ISourcedTallyGrain : ITallyGrain
@@ -136,6 +139,8 @@ public class TransactionalTally([TransactionalState("state", "Default")] ITransa
             ArgumentOutOfRangeException.ThrowIfNegative(number);
         }
     }
+
+    public Task<int> SumJointlyAsync() => tally.PerformRead(static state => state.Numbers.Sum());
 
     public Task AddAsync(int number) => TransactAsync(() => AddJointlyAsync(number, null));
 

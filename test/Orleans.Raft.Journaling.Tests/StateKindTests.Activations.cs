@@ -71,20 +71,63 @@ public sealed partial class StateKindTests
         });
 
     [Fact]
-    public Task A_transaction_that_only_reads_does_the_same() =>
+    public Task A_transaction_that_only_reads_writes_nothing_and_fails_if_a_second_activation_has_written() =>
         AloneAsync(async () =>
         {
             var (reader, writer) = (await ActivateAsync("a"), await ActivateAsync("a"));
-            var (reading, writing) = (NewTransaction(), NewTransaction());
+            var writing = NewTransaction();
             await writer.UpdateAsync(writing, static _ => 0);
-            await reader.ReadAsync(reading, static _ => 0);
 
-            Assert.Equal(
-                TransactionalStatus.Ok,
-                await reader.CommitReadOnlyAsync(reading.TransactionId, new() { Reads = 1 }, reading.TimeStamp)
-            );
-            Assert.Equal(TransactionalStatus.BrokenLock, await ManageAsync(writer, writing, writer.Self));
+            Assert.Equal(TransactionalStatus.Ok, await ReadOnlyAsync(reader));
+            Assert.Equal(TransactionalStatus.Ok, await ManageAsync(writer, writing, writer.Self));
+            Assert.Equal(TransactionalStatus.BrokenLock, await ReadOnlyAsync(reader));
         });
+
+    [Fact]
+    public Task A_manager_has_a_read_checked_only_when_all_changes_show_to_other_activations() =>
+        AloneAsync(async () =>
+        {
+            var (manager, other, reader) = (
+                await ActivateAsync("a"),
+                await ActivateAsync("b"),
+                ParticipantOf(Bare, "c")
+            );
+            var info = NewTransaction();
+            var (id, at, accesses) = (info.TransactionId, info.TimeStamp, new AccessCounter { Writes = 1 });
+            await manager.UpdateAsync(info, static tally => tally.Numbers = [1]);
+            await other.UpdateAsync(info, static tally => tally.Numbers = [1]);
+            var answer = manager.ManageAsync(id, accesses, at, [manager.Self, other.Self], participants: 3);
+            manager.Enlist(id, at, reader);
+            await manager.SettleAsync();
+
+            await other.PrepareAsync(id, accesses, at, manager.Self);
+            Assert.Equal("vote", await _sent.Reader.ReadAsync());
+            manager.CountVote(id, other.Self, refusal: null);
+            Assert.Equal("check", await _sent.Reader.ReadAsync());
+
+            Assert.Equal(TransactionalStatus.Ok, await ReadOnlyAsync(await ActivateAsync("a")));
+            manager.CountVote(id, reader, refusal: null);
+            Assert.Equal(TransactionalStatus.BrokenLock, await answer);
+        });
+
+    [Theory]
+    [InlineData(Bare, Bare)]
+    [InlineData("transactional", "unique")]
+    [InlineData(Bare, "foreign")]
+    [InlineData("foreign", Bare)]
+    public async Task A_transaction_reads_one_state_and_changes_another(string readType, string changedType)
+    {
+        var key = $"{Guid.NewGuid()}";
+        var (read, changed) = (Joint(readType, $"read-{key}"), Joint(changedType, $"changed-{key}"));
+        await read.AddAsync(4);
+        await Test
+            .Services.GetRequiredService<ITransactionClient>()
+            .RunTransaction(TransactionOption.Create, async () =>
+                await changed.AddJointlyAsync(await read.SumJointlyAsync(), null)
+            );
+        await read.AddAsync(5);
+        Assert.Equal([4, 5, 4], (await read.ListAsync()).Concat(await changed.ListAsync()));
+    }
 
     [Fact]
     public async Task A_manager_that_deactivates_aborts_instead_of_waiting_for_a_vote_that_cannot_reach_it()
@@ -132,8 +175,16 @@ public sealed partial class StateKindTests
         await older;
         Assert.Equal([1, 1], (await first.ListAsync()).Concat(await second.ListAsync()));
 
-        Task CrossAsync(int number, IJointTallyGrain held, TaskCompletionSource holds, Task go, IJointTallyGrain wanted) =>
-            Test.Services.GetRequiredService<ITransactionClient>().RunTransaction(TransactionOption.Create, async () =>
+        Task CrossAsync(
+            int number,
+            IJointTallyGrain held,
+            TaskCompletionSource holds,
+            Task go,
+            IJointTallyGrain wanted
+        ) =>
+            Test
+                .Services.GetRequiredService<ITransactionClient>()
+                .RunTransaction(TransactionOption.Create, async () =>
                 {
                     await held.AddJointlyAsync(number, null);
                     holds.SetResult();
@@ -150,7 +201,11 @@ public sealed partial class StateKindTests
     {
         var agent = Test.Services.GetRequiredService<ITransactionAgent>();
         var info = await agent.StartTransaction(readOnly: false, TimeSpan.FromSeconds(own));
-        var held = new TransactionLock<Tally>(new() { LockTimeout = TimeSpan.FromSeconds(option) }, new FakeTimeProvider(), new Messages(_sent).Report);
+        var held = new TransactionLock<Tally>(
+            new() { LockTimeout = TimeSpan.FromSeconds(option) },
+            new FakeTimeProvider(),
+            new Messages(_sent).Report
+        );
         Assert.Equal(Math.Max(option, own), held.TryEnter(info, isExclusive: true)!.Limit.Left.TotalSeconds);
     }
 
@@ -195,6 +250,13 @@ public sealed partial class StateKindTests
             .WaitAsync(TimeSpan.FromMinutes(1));
 
     private static TransactionInfo NewTransaction() => new(Guid.NewGuid(), DateTime.UtcNow, DateTime.UtcNow);
+
+    private static async Task<TransactionalStatus> ReadOnlyAsync(Participant<Tally> reader)
+    {
+        var info = NewTransaction();
+        await reader.ReadAsync(info, static _ => 0);
+        return await reader.CommitReadOnlyAsync(info.TransactionId, new() { Reads = 1 }, info.TimeStamp);
+    }
 
     private static Task<TransactionalStatus> ManageAsync(
         Participant<Tally> manager,
@@ -247,6 +309,10 @@ public sealed partial class StateKindTests
     {
         public void Vote(ParticipantId manager, Guid id, DateTime at, Refusal? refusal) =>
             sent.TryWrite(refusal is null ? "vote" : "refusal");
+
+        public void Enlist(ParticipantId manager, Guid id, DateTime at) => sent.TryWrite("enlist");
+
+        public void CheckRead(ParticipantId reader, Guid id, DateTime at) => sent.TryWrite("check");
 
         public void Ask(ParticipantId manager, Guid id, DateTime at) => sent.TryWrite("ask");
 

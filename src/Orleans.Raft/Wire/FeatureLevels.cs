@@ -69,6 +69,9 @@ internal static class FeatureLevels
     /// <summary>Groups refuse the writes of an import that has missed an erasure.</summary>
     public const int ErasureFences = 18;
 
+    /// <summary>A transaction checks the states that it has only read, and does not write them.</summary>
+    public const int CheckedReads = 18;
+
     /// <summary>The highest that these binaries know: that of release 0.8.0.</summary>
     public const int Known = 18;
 
@@ -84,7 +87,8 @@ internal static class FeatureLevels
     public const int OfVoters = 12;
 
     /// <summary>The features that wait for <see cref="Known"/>.</summary>
-    public const string AboveFloor = "the refusal of imports that have missed an erasure";
+    public const string AboveFloor =
+        "the refusal of imports that have missed an erasure, and transactions that read without writing";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

@@ -25,6 +25,7 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
 
     private readonly World _world = cluster.World;
     private readonly Dictionary<string, List<Activation>> _activations = [];
+    private readonly Dictionary<(string State, Guid Transaction), int> _twins = [];
 
     private WaitGraph Graph => field ??= new(_world.Outside.Time);
 
@@ -40,13 +41,16 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
             ConfirmationRetryDelay = Seconds(1),
         };
 
+    /// <summary>Whether each state has two lasting activations, and each transaction keeps to one of them.</summary>
+    public bool HasTwins { get; init; }
+
     public Func<Trail, string[]>? UniqueValuesOf { get; init; }
 
     public static ParticipantId IdOf(string name) =>
-        new(name, null!, ParticipantId.Role.Resource | ParticipantId.Role.Manager | ParticipantRoles.Ours);
+        new(name, null!, ParticipantId.Role.Resource | ParticipantId.Role.Manager | ParticipantRoles.Current);
 
     /// <summary>Calls a state. False if the call or its answer was lost, or if it has failed.</summary>
-    public async Task<bool> CallAsync(string name, string what, Func<Participant<Trail>, Task> method)
+    public async Task<bool> CallAsync(string name, Guid id, string what, Func<Participant<Trail>, Task> method)
     {
         await TravelAsync();
         if (Happens(2))
@@ -54,7 +58,7 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
             return false;
         }
 
-        var target = await RouteAsync(name);
+        var target = await RouteAsync(name, id);
         var call = target.Silo.Process.CallAsync(async () =>
         {
             await (target.Loading ??= target.Participant.LoadAsync());
@@ -63,17 +67,17 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
         await call.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var failure = call.Exception?.InnerException;
         _world.Tell(
-            $"{name} #{target.Number} on {target.Silo.Name}, {what}: {failure?.Message ?? "done"}",
+            $"{name} #{target.Number} on {target.Silo.Name}, {what} {id:N}: {failure?.Message ?? "done"}",
             isDetail: true
         );
         return failure is null ? !Happens(1)
             : failure is OrleansTransactionAbortedException || Outcomes.IsExpected(failure) ? false
-            : throw new ViolationException($"{what} has thrown {failure}");
+            : throw new ViolationException($"{what} {id:N} has thrown {failure}");
     }
 
     /// <summary>Calls a state, and does not wait for it.</summary>
-    public void Send(ParticipantId target, string what, Func<Participant<Trail>, Task> method) =>
-        _world.Outside.After(TimeSpan.Zero, () => _world.Spawn(() => CallAsync(target.Name, what, method)));
+    public void Send(ParticipantId target, Guid id, string what, Func<Participant<Trail>, Task> method) =>
+        _world.Outside.After(TimeSpan.Zero, () => _world.Spawn(() => CallAsync(target.Name, id, what, method)));
 
     /// <summary>Reads a state's record without an activation.</summary>
     public Task<TransactionalStateRecord<Trail>> StoredAsync(string name) =>
@@ -100,7 +104,7 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
         foreach (var victim in Graph.Add(state, stalled))
         {
             _world.Count("transactions: a deadlock is found");
-            Send(victim.State, $"end of the wait of {victim.Id:N}", one =>
+            Send(victim.State, victim.Id, "end of the wait of", one =>
             {
                 one.EndWait(victim.Id, victim.Holder);
                 return Task.CompletedTask;
@@ -118,11 +122,19 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
 
     private bool Happens(int percent) => !IsCalm && _world.Random.Percent(percent);
 
-    private async Task<Activation> RouteAsync(string name)
+    private async Task<Activation> RouteAsync(string name, Guid id)
     {
         var all = _activations.GetValueOrDefault(name) ?? (_activations[name] = []);
         all.RemoveAll(static one => !one.Silo.IsActive || one.Loading is { IsFaulted: true });
-        if (all is not [] && !Happens(4))
+        if (HasTwins && !IsCalm)
+        {
+            if (all.Count >= 2)
+            {
+                _twins.TryAdd((name, id), _world.Random.Next(2));
+                return all[_twins[(name, id)]];
+            }
+        }
+        else if (all is not [] && !Happens(4))
         {
             return Happens(8) ? _world.Random.Pick(all.TakeLast(3))! : all[^1];
         }
@@ -146,11 +158,11 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
         return all[^1];
     }
 
-    private Task<bool> CallFromSiloAsync(string name, string what, Func<Participant<Trail>, Task> method) =>
+    private Task<bool> CallFromSiloAsync(string name, Guid id, string what, Func<Participant<Trail>, Task> method) =>
         _world.Outside.CallAsync(async () =>
         {
             var isDone = false;
-            await _world.WatchAsync(async () => isDone = await CallAsync(name, what, method));
+            await _world.WatchAsync(async () => isDone = await CallAsync(name, id, what, method));
             return isDone;
         });
 
@@ -164,24 +176,34 @@ internal sealed class SimParticipants(SimCluster cluster, Load load)
         public DateTime UtcNow() => time.GetUtcNow().UtcDateTime;
 
         public void Vote(ParticipantId manager, Guid id, DateTime at, Refusal? refusal) =>
-            all.Send(manager, $"vote of {self.Name} on {id:N}: {refusal?.Status}", one =>
+            all.Send(manager, id, $"vote {refusal?.Status} of {self.Name} on", one =>
             {
                 one.CountVote(id, self, refusal);
                 return Task.CompletedTask;
             });
 
+        public void Enlist(ParticipantId manager, Guid id, DateTime at) =>
+            all.Send(manager, id, $"{self.Name} enlists for", one =>
+            {
+                one.Enlist(id, at, self);
+                return Task.CompletedTask;
+            });
+
+        public void CheckRead(ParticipantId reader, Guid id, DateTime at) =>
+            all.Send(reader, id, "check of the read of", one => one.CheckReadAsync(id, at, self));
+
         public void Ask(ParticipantId manager, Guid id, DateTime at) =>
-            all.Send(manager, $"{self.Name} asks for {id:N}", one => one.AnswerAsync(id, at, self));
+            all.Send(manager, id, $"{self.Name} asks for", one => one.AnswerAsync(id, at, self));
 
         public void Prepare(ParticipantId participant, Guid id, DateTime at, AccessCounter accesses) =>
-            all.Send(participant, $"reminder of {id:N}", one => one.PrepareAsync(id, accesses, at, self));
+            all.Send(participant, id, "reminder of", one => one.PrepareAsync(id, accesses, at, self));
 
         public void Cancel(ParticipantId participant, Guid id, DateTime at, TransactionalStatus status) =>
-            all.Send(participant, $"cancel {id:N}", one => one.CancelAsync(id));
+            all.Send(participant, id, "cancel", one => one.CancelAsync(id));
 
         public void Report(StalledLock stalled) => all.Report(self, stalled);
 
         public Task<bool> TryConfirmAsync(ParticipantId participant, Guid id, DateTime at) =>
-            all.CallFromSiloAsync(participant.Name, $"confirm {id:N}", one => one.ConfirmAsync(id));
+            all.CallFromSiloAsync(participant.Name, id, "confirm", one => one.ConfirmAsync(id));
     }
 }

@@ -28,6 +28,26 @@ internal static class TransactionScenarios
             }
         ).RunAsync();
 
+    /// <summary>Each of a few states has two activations that both serve, so that their locks exclude nothing.</summary>
+    [Scenario(Seeds = 1)]
+    public static async Task Transactions_have_one_order_beside_twin_activations(World world)
+    {
+        using var silos = await StartAsync(world);
+        var workload = new TransactionWorkload(silos.Cluster, new(silos.Cluster), hasTwins: true);
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => CallAsync()));
+        await workload.CheckAsync();
+        world.RequireReached("transactions: one that has only read some states commits");
+
+        async Task CallAsync()
+        {
+            for (var count = 0; count < 200; count++)
+            {
+                await workload.RunSomeAsync();
+                await world.WaitAsync(world.Random.Between(Millis(0.1), Millis(20)));
+            }
+        }
+    }
+
     [Scenario(Seeds = 1)]
     public static async Task An_abandoned_transaction_gives_up_its_unique_values_at_its_limit(World world)
     {
@@ -92,7 +112,7 @@ internal static class TransactionScenarios
         var isDone = await AppendAsync(states, info, name);
         foreach (var participant in info.Participants.Keys)
         {
-            states.Send(participant, $"abort {info.Id}", state =>
+            states.Send(participant, info.TransactionId, "abort", state =>
             {
                 state.Abort(info.TransactionId);
                 return Task.CompletedTask;
@@ -115,7 +135,7 @@ internal static class TransactionScenarios
         new(new Guid(number, 0, 0, new byte[8]), DateTime.UnixEpoch, DateTime.UnixEpoch.AddSeconds(number));
 
     private static Task<bool> AppendAsync(SimParticipants states, TransactionInfo info, string name) =>
-        states.CallAsync(name, $"update of {info.Id}", state =>
+        states.CallAsync(name, info.TransactionId, "update of", state =>
             state.UpdateAsync(info, static trail => trail.Numbers = [.. trail.Numbers, 1])
         );
 }

@@ -4,16 +4,13 @@ using Orleans.Transactions;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>Runs transactions over a few states, as Orleans' agent does. The agent may die at any point.</summary>
-internal sealed class TransactionWorkload(SimCluster cluster, Load load) : IWorkload
+internal sealed class TransactionWorkload(SimCluster cluster, Load load, bool hasTwins = false) : IWorkload
 {
     private readonly World _world = cluster.World;
-    private readonly string[] _names = Keys.OfStates(
-        cluster,
-        SimParticipants.State,
-        "",
-        cluster.World.Random.OneOf(4, 12)
-    );
-    private readonly SimParticipants _states = new(cluster, load);
+    private readonly string[] _names = hasTwins
+        ? ["a", "b", "c"]
+        : Keys.OfStates(cluster, SimParticipants.State, "", cluster.World.Random.OneOf(4, 12));
+    private readonly SimParticipants _states = new(cluster, load) { HasTwins = hasTwins };
     private readonly List<ModelTransaction> _history = [];
     private Dictionary<string, int[]> _final = [];
 
@@ -60,14 +57,14 @@ internal sealed class TransactionWorkload(SimCluster cluster, Load load) : IWork
         return reading!.Reads.ToDictionary();
     }
 
-    private async Task RunSomeAsync()
+    public async Task RunSomeAsync()
     {
         var used = _names.OrderBy(_ => _world.Random.Next()).Take(_world.Random.OneOf(1, 2, 2, 2, 3)).ToArray();
         var isReadOnly = _world.Random.Percent(25);
         var one = new ModelTransaction(
             _history.Count + 1,
             _world.Now,
-            Array.FindAll(used, _ => !isReadOnly && _world.Random.Percent(75))
+            Array.FindAll(used, _ => !isReadOnly && _world.Random.Percent(hasTwins ? 50 : 75))
         );
         _history.Add(one);
         one.Outcome = await RunAsync(
@@ -81,6 +78,10 @@ internal sealed class TransactionWorkload(SimCluster cluster, Load load) : IWork
             isDetail: true
         );
         _world.Count($"transactions: {one.Outcome}");
+        if (one.Outcome is Outcome.Done && one.Written is not [] && one.Written.Length < used.Length)
+        {
+            _world.Count("transactions: one that has only read some states commits");
+        }
     }
 
     private async Task<Outcome> RunAsync(SimParticipants states, ModelTransaction one, string[] used)
@@ -90,11 +91,11 @@ internal sealed class TransactionWorkload(SimCluster cluster, Load load) : IWork
         var info = new TransactionInfo(id, now, now);
         foreach (var name in used)
         {
-            if (!await states.CallAsync(name, $"access of {id:N}", state => AccessAsync(state, info, one, name)))
+            if (!await states.CallAsync(name, id, "access of", state => AccessAsync(state, info, one, name)))
             {
                 foreach (var participant in info.Participants.Keys)
                 {
-                    states.Send(participant, $"abort {id:N}", state =>
+                    states.Send(participant, id, "abort", state =>
                     {
                         state.Abort(id);
                         return Task.CompletedTask;
@@ -132,7 +133,7 @@ internal sealed class TransactionWorkload(SimCluster cluster, Load load) : IWork
         var valid = 0;
         await Task.WhenAll(
             info.Participants.Select(one =>
-                states.CallAsync(one.Key.Name, $"commit of the reads of {info.TransactionId:N}", async state =>
+                states.CallAsync(one.Key.Name, info.TransactionId, "commit of the reads of", async state =>
                 {
                     var status = await state.CommitReadOnlyAsync(info.TransactionId, one.Value, info.TimeStamp);
                     valid += status is TransactionalStatus.Ok ? 1 : 0;
@@ -148,11 +149,11 @@ internal sealed class TransactionWorkload(SimCluster cluster, Load load) : IWork
         var manager = SimParticipants.IdOf(written[0]);
         foreach (var (other, accesses) in info.Participants.Where(one => one.Key != manager))
         {
-            states.Send(other, $"prepare {id:N}", state => state.PrepareAsync(id, accesses, info.TimeStamp, manager));
+            states.Send(other, id, "prepare", state => state.PrepareAsync(id, accesses, info.TimeStamp, manager));
         }
 
         var outcome = Outcome.Unknown;
-        await states.CallAsync(manager.Name, $"commit {id:N}", async state =>
+        await states.CallAsync(manager.Name, id, "commit", async state =>
         {
             var status = await state.ManageAsync(
                 id,

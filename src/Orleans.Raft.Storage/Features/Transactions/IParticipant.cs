@@ -27,6 +27,12 @@ internal interface IParticipant
     /// <summary>From a participant to the manager. Without a refusal, it votes for the commit.</summary>
     void CountVote(Guid id, ParticipantId voter, Refusal? refusal);
 
+    /// <summary>From a participant that has only read, to the manager. It may repeat this.</summary>
+    void Enlist(Guid id, DateTime at, ParticipantId reader);
+
+    /// <summary>From the manager, to a reader that has enlisted: it may check its read now, and vote.</summary>
+    Task CheckReadAsync(Guid id, DateTime at, ParticipantId manager);
+
     /// <summary>From a participant that lacks the outcome, to the manager.</summary>
     Task AnswerAsync(Guid id, DateTime at, ParticipantId asking);
 
@@ -48,6 +54,10 @@ internal interface ITransactionPeers
 {
     void Vote(ParticipantId manager, Guid id, DateTime at, Refusal? refusal);
 
+    void Enlist(ParticipantId manager, Guid id, DateTime at);
+
+    void CheckRead(ParticipantId reader, Guid id, DateTime at);
+
     void Ask(ParticipantId manager, Guid id, DateTime at);
 
     void Prepare(ParticipantId participant, Guid id, DateTime at, AccessCounter accesses);
@@ -66,6 +76,15 @@ internal static class ParticipantRoles
 {
     /// <summary>A role that Orleans ignores. Its own participants can't be reminded early without harm.</summary>
     public const ParticipantId.Role Ours = (ParticipantId.Role)0x40;
+
+    /// <summary>Another such role, which those of release 0.7.0 lack: as a manager, it lets readers enlist.</summary>
+    public const ParticipantId.Role TakingReaders = (ParticipantId.Role)0x80;
+
+    /// <summary>The roles that this release adds to each of its participants.</summary>
+    public const ParticipantId.Role Current = Ours | TakingReaders;
+
+    public static bool TakesReaders(this ParticipantId participant) =>
+        (participant.SupportedRoles & TakingReaders) != 0;
 
     public static bool IsOurs(this ParticipantId participant) => (participant.SupportedRoles & Ours) != 0;
 }

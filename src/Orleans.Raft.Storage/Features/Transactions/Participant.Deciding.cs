@@ -30,6 +30,11 @@ internal sealed partial class Participant<T>
             return;
         }
 
+        if (TryEnlist(id, accesses, at, manager))
+        {
+            return;
+        }
+
         var own = TryUnlock(id, accesses, at);
         if (own is { HasChange: true })
         {
@@ -38,7 +43,8 @@ internal sealed partial class Participant<T>
             return;
         }
 
-        // What it has read must not change before it commits. Only a write keeps other activations from that.
+        // A manager of Orleans or of release 0.7.0 stores no mark. Then only a write keeps other activations from
+        // changing what the transaction has read.
         var isValid = own is not null && await RoundAsync(RoundKind.Write);
         peers.Vote(manager, id, at, isValid ? null : new Refusal(TransactionalStatus.BrokenLock));
     }
@@ -61,6 +67,10 @@ internal sealed partial class Participant<T>
             own.Limit = Deadline.After(options.PrepareTimeout, time);
             own.NextReminder = Deadline.After(Reminders.First, time);
             Enqueue(own);
+            if (participants > writers.Count)
+            {
+                MarkAsync(own).Ignore();
+            }
         }
         else
         {
@@ -186,6 +196,7 @@ internal sealed partial class Participant<T>
             peers.Vote(head.Manager, head.Id, head.Time, refusal: null);
         }
 
+        AskReaders();
         _waits.Check();
         Work();
         Watch();
@@ -210,7 +221,7 @@ internal sealed partial class Participant<T>
         _batching = Batching.Together;
         foreach (var one in aborted)
         {
-            _isDirty |= one.MayBeStored || one.IsStoredEarly;
+            _isDirty |= one.MayBeStored || one.IsStoredEarly || one.Mark is not MarkStage.None;
             if ((one == first ? refusal : new(TransactionalStatus.CascadingAbort)) is { } reason)
             {
                 Reject(one, reason);
@@ -228,9 +239,9 @@ internal sealed partial class Participant<T>
         }
 
         var status = refusal.Status.DefinitelyAborted() ? refusal.Status : TransactionalStatus.CommitFailure;
-        foreach (var writer in Others(own.Ballot.Writers))
+        foreach (var other in Others(own.Ballot.Writers).Concat(own.Ballot.Readers))
         {
-            peers.Cancel(writer, own.Id, own.Time, status);
+            peers.Cancel(other, own.Id, own.Time, status);
         }
 
         // Orleans' agent would report an exception as an unknown outcome.
@@ -280,7 +291,15 @@ internal sealed partial class Participant<T>
         }
     }
 
-    private bool NeedsTicks => !IsStopped && (_waits.Count > 0 || _queue is not [] || _early is not null || _collection is not null);
+    private bool NeedsTicks =>
+        !IsStopped
+        && (
+            _waits.Count > 0
+            || _queue is not []
+            || _early is not null
+            || _collection is not null
+            || _lock.Enlisted.Any()
+        );
 
     private void Watch()
     {
@@ -323,6 +342,7 @@ internal sealed partial class Participant<T>
         }
 
         _lock.ReportSoon();
+        EnlistAgain();
         Remind();
         _isDirty |= _collection is { HasPassed: true };
         Advance();

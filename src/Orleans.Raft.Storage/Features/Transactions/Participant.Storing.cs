@@ -26,7 +26,7 @@ internal sealed partial class Participant<T>
         _latest = clock.Merge(stored.Metadata.TimeStamp);
         foreach (var pending in TransactionalClass<T>.PendingOf(stored).OrderBy(static one => one.TimeStamp))
         {
-            // A change that was stored early has not committed, or it would be the committed value.
+            // A mark, or a change that was stored early. It has not committed, and can't after the next write.
             if (ParticipantId.Comparer.Equals(pending.TransactionManager, self))
             {
                 _isDirty = true;
@@ -187,6 +187,10 @@ internal sealed partial class Participant<T>
             {
                 await record.RewriteAsync();
             }
+            else if (round is { Kind: RoundKind.Read })
+            {
+                await record.ConfirmReadAsync();
+            }
             else
             {
                 await record.CheckAsync();
@@ -236,12 +240,7 @@ internal sealed partial class Participant<T>
             _sequence + commits.Count
         );
         stored.Metadata = new() { TimeStamp = _latest, CommitRecords = new(_commits.Concat(announced)) };
-        foreach (var one in _queue.Append(_early).OfType<Transaction<T>>().Where(IsPrepared))
-        {
-            stored.PendingStates.Add(
-                PreparedChange.Encode(one, stored.CommittedSequenceId + stored.PendingStates.Count + 1)
-            );
-        }
+        AddPrepared(stored);
 
         // The events of a commit elsewhere cannot be refused any more, so they may use the outbox's reserve.
         var confirmed = _confirmedEvents.Count;
@@ -281,9 +280,28 @@ internal sealed partial class Participant<T>
         {
             _batching = Batching.Together;
         }
+    }
 
-        static bool IsPrepared(Transaction<T> one) =>
-            one.MayBeStored || (one.IsStoredEarly && one.Stage is not TransactionStage.Committing);
+    private void AddPrepared(TransactionalStateRecord<T> stored)
+    {
+        foreach (var one in _queue.Append(_early).OfType<Transaction<T>>())
+        {
+            if (one.Stage is TransactionStage.Committing)
+            {
+                continue;
+            }
+
+            var sequence = stored.CommittedSequenceId + stored.PendingStates.Count + 1;
+            if (one.MayBeStored || one.IsStoredEarly)
+            {
+                stored.PendingStates.Add(PreparedChange.Encode(one, sequence));
+            }
+            else if (one.Mark is not MarkStage.None)
+            {
+                var mark = new Transaction<T>(one.Id) { Time = one.Time, Manager = self };
+                stored.PendingStates.Add(PreparedChange.Encode(mark, sequence));
+            }
+        }
     }
 
     // The record is as it was.

@@ -19,7 +19,7 @@ namespace Orleans.Raft.Storage.Transactions;
 /// the manager, for whom a transaction without a commit record has aborted.
 /// </para>
 /// <para>
-/// The lock is free as soon as a transaction is prepared. The next writer builds on the undecided change, so the
+/// The lock is free as soon as a change is prepared. The next writer builds on the undecided change, so the
 /// changes form a <b>queue</b>. Only its head may vote or commit, and an abort takes all behind it along. Readers wait
 /// until the queue is empty.
 /// </para>
@@ -155,12 +155,6 @@ internal sealed partial class Participant<T>(
         _lock.Refuse(id, holder);
         Advance();
     }
-
-    /// <inheritdoc/>
-    public async Task<TransactionalStatus> CommitReadOnlyAsync(Guid id, AccessCounter accesses, DateTime at) =>
-        TryUnlock(id, accesses, at) is not null && await RoundAsync(RoundKind.Write)
-            ? TransactionalStatus.Ok
-            : TransactionalStatus.BrokenLock;
 
     /// <inheritdoc/>
     public async Task SettleAsync()

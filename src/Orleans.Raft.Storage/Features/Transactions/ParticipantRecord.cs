@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Wire;
 using Orleans.Storage;
 using Orleans.Transactions;
 
@@ -80,6 +81,15 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
                 ? RewriteAsync()
                 : ReadUnchangedAsync(await router.LocateAsync(id.GrainId, id.StateName, default))
         );
+
+    /// <summary>Checks the record, or rewrites it while the managers of an earlier release may be running.</summary>
+    public async Task ConfirmReadAsync()
+    {
+        var mayCheck =
+            _direct is not null
+            && (await router.OwnersAsync(default)).Family.Catalog.FeatureLevel >= FeatureLevels.CheckedReads;
+        await (mayCheck ? CheckAsync() : RewriteAsync());
+    }
 
     private async Task<GrainRecord?> ReadUnchangedAsync(StateLocation location)
     {

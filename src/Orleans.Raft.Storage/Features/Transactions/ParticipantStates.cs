@@ -34,6 +34,9 @@ internal enum RoundKind
     /// <summary>Proof that no other activation has written.</summary>
     Check,
 
+    /// <summary>The same for a transaction's reads. It is a write until all silos store marks.</summary>
+    Read,
+
     /// <summary>A write, after which no other activation can store what it has in memory.</summary>
     Write,
 }

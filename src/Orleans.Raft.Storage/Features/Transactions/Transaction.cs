@@ -10,6 +10,9 @@ internal enum TransactionStage
     /// <summary>It holds the lock.</summary>
     Running,
 
+    /// <summary>It has only read, and keeps the lock until its manager asks for the check of that read.</summary>
+    Enlisted,
+
     /// <summary>Its change waits to be stored. Unless it is stored early, it has given the lock up.</summary>
     Queued,
 
@@ -24,6 +27,19 @@ internal enum TransactionStage
 
     /// <summary>This participant manages it, and the write that commits it is under way.</summary>
     Committing,
+}
+
+/// <summary>Whether a manager's record shows a transaction that has read other states.</summary>
+internal enum MarkStage
+{
+    /// <summary>It needs no mark.</summary>
+    None,
+
+    /// <summary>Each write has the mark from now on.</summary>
+    Requested,
+
+    /// <summary>The record has it, until the transaction is decided.</summary>
+    Stored,
 }
 
 /// <summary>One transaction, as one participant knows it.</summary>
@@ -66,6 +82,8 @@ internal sealed class Transaction<T>(Guid id)
     /// <summary>Whether the record has had its change before it was prepared, to take unique values.</summary>
     public bool IsStoredEarly { get; set; }
 
+    public MarkStage Mark { get; set; }
+
     /// <summary>When the other side is reminded of it next.</summary>
     public Deadline NextReminder { get; set; }
 
@@ -86,6 +104,9 @@ internal sealed class Transaction<T>(Guid id)
 internal sealed class Ballot
 {
     public HashSet<ParticipantId> Voters { get; } = new(ParticipantId.Comparer);
+
+    /// <summary>Those that have enlisted, and wait to be asked for the check of their reads.</summary>
+    public List<ParticipantId> Readers { get; } = [];
 
     public int Needed { get; set; }
 

@@ -36,7 +36,11 @@ internal enum LockRequestStage
 /// <param name="options">Orleans' limits.</param>
 /// <param name="time">For those.</param>
 /// <param name="report">Sends a report to the <see cref="WaitGraph"/>.</param>
-internal sealed class TransactionLock<T>(TransactionalStateOptions options, TimeProvider time, Action<StalledLock> report)
+internal sealed class TransactionLock<T>(
+    TransactionalStateOptions options,
+    TimeProvider time,
+    Action<StalledLock> report
+)
     where T : class
 {
     // Most locks change hands sooner. Each deadlock holds up its states for at least this long.
@@ -50,6 +54,9 @@ internal sealed class TransactionLock<T>(TransactionalStateOptions options, Time
     private int _admitted;
 
     public bool HasWaiters => _waiting is not [];
+
+    /// <summary>The readers that are committing.</summary>
+    public IEnumerable<Transaction<T>> Enlisted => _holders.Where(static one => one.Stage is TransactionStage.Enlisted);
 
     public Transaction<T>? Find(Guid id)
     {
@@ -146,16 +153,21 @@ internal sealed class TransactionLock<T>(TransactionalStateOptions options, Time
         return own;
     }
 
-    /// <summary>Leaves the lock to one of its readers. False if another one is older, since both could wait.</summary>
+    /// <summary>
+    /// Leaves the lock to one of its readers, and to those that are committing, for which it then waits. False if
+    /// another one is older, since both could wait.
+    /// </summary>
     public bool TryUpgrade(Transaction<T> reader)
     {
-        if (_holders.Exists(other => other.Priority < reader.Priority))
+        if (_holders.Exists(other => IsRival(other) && other.Priority < reader.Priority))
         {
             return false;
         }
 
-        _holders.RemoveAll(other => other != reader);
+        _holders.RemoveAll(IsRival);
         return true;
+
+        bool IsRival(Transaction<T> other) => other != reader && other.Stage is not TransactionStage.Enlisted;
     }
 
     /// <summary>Returns what the transaction has done; null if it does not hold the lock.</summary>
@@ -173,7 +185,12 @@ internal sealed class TransactionLock<T>(TransactionalStateOptions options, Time
             if (HasWaiters && first == _holders.FirstOrDefault())
             {
                 Guid[] holders = [.. _holders.Select(static one => one.Id)];
-                report(new(holders, [.. _waiting.Select(static one => new LockWaiter(one.Info.TransactionId, one.Info.Priority))]));
+                report(
+                    new(
+                        holders,
+                        [.. _waiting.Select(static one => new LockWaiter(one.Info.TransactionId, one.Info.Priority))]
+                    )
+                );
                 break;
             }
         }

@@ -8,6 +8,12 @@ namespace Orleans.Raft.Storage.Transactions;
 /// <summary>Sends a participant's messages as the grain calls that Orleans' own participants make.</summary>
 internal sealed partial class GrainPeers(ParticipantId self, IGrainFactory grains, ILogger logger) : ITransactionPeers
 {
+    /// <summary>In the place of a vote's status: the sender enlists as a reader.</summary>
+    public const TransactionalStatus Enlisting = (TransactionalStatus)0x40;
+
+    /// <summary>In the place of the accesses in a message to prepare: the manager asks for the check of a read.</summary>
+    public static readonly AccessCounter Checking = new() { Reads = -2 };
+
     // Orleans' message for a vote has no place for its cause.
     private const string CauseKey = "orleans-raft-refusal";
 
@@ -25,6 +31,13 @@ internal sealed partial class GrainPeers(ParticipantId self, IGrainFactory grain
     public void Vote(ParticipantId manager, Guid id, DateTime at, Refusal? refusal) =>
         TrySendAsync(Prepared, manager, [id, at, self, refusal?.Status ?? TransactionalStatus.Ok], refusal?.Cause)
             .Ignore();
+
+    /// <inheritdoc/>
+    public void Enlist(ParticipantId manager, Guid id, DateTime at) =>
+        TrySendAsync(Prepared, manager, [id, at, self, Enlisting]).Ignore();
+
+    /// <inheritdoc/>
+    public void CheckRead(ParticipantId reader, Guid id, DateTime at) => Prepare(reader, id, at, Checking);
 
     /// <inheritdoc/>
     public void Ask(ParticipantId manager, Guid id, DateTime at) =>

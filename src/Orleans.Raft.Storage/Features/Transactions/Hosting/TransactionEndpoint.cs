@@ -84,9 +84,17 @@ internal sealed class TransactionEndpoint(Dictionary<string, IParticipant> parti
         AccessCounter accessCount,
         DateTime timeStamp,
         ParticipantId transactionManager
-    ) =>
-        Find(resourceId)?.PrepareAsync(transactionId, accessCount, timeStamp, transactionManager)
-        ?? Resources.Prepare(resourceId, transactionId, accessCount, timeStamp, transactionManager);
+    )
+    {
+        if (Find(resourceId) is not { } own)
+        {
+            return Resources.Prepare(resourceId, transactionId, accessCount, timeStamp, transactionManager);
+        }
+
+        return accessCount.Equals(GrainPeers.Checking)
+            ? own.CheckReadAsync(transactionId, timeStamp, transactionManager)
+            : own.PrepareAsync(transactionId, accessCount, timeStamp, transactionManager);
+    }
 
     /// <inheritdoc/>
     public Task<TransactionalStatus> PrepareAndCommit(
@@ -116,11 +124,21 @@ internal sealed class TransactionEndpoint(Dictionary<string, IParticipant> parti
         TransactionalStatus status
     )
     {
-        var own = Find(resourceId);
-        own?.CountVote(transactionId, resource, GrainPeers.RefusalOf(status));
-        return own is null
-            ? Managers.Prepared(resourceId, transactionId, timestamp, resource, status)
-            : Task.CompletedTask;
+        if (Find(resourceId) is not { } own)
+        {
+            return Managers.Prepared(resourceId, transactionId, timestamp, resource, status);
+        }
+
+        if (status is GrainPeers.Enlisting)
+        {
+            own.Enlist(transactionId, timestamp, resource);
+        }
+        else
+        {
+            own.CountVote(transactionId, resource, GrainPeers.RefusalOf(status));
+        }
+
+        return Task.CompletedTask;
     }
 
     /// <inheritdoc/>

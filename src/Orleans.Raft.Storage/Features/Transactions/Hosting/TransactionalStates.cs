@@ -51,7 +51,7 @@ internal sealed class TransactionalStates(IGrainContextAccessor contexts) : ITra
                     OutboxAttachments.OutboxOf(storage)?.Options.ChangeFeedProvider is not null
                     || Array.Exists(indexes, static index => index.Stored.IsOfWriteTime),
             };
-            var roles = config.SupportedRoles | ParticipantRoles.Ours;
+            var roles = config.SupportedRoles | ParticipantRoles.Current;
             var self = new ParticipantId(config.StateName, activation.GrainReference, roles);
             var participant = new Participant<TState>(
                 self,
