@@ -16,7 +16,7 @@ internal sealed class CallsBenchmark : IBenchmark
     private const string Redis = "Redis";
     private const string PostgreSql = "PostgreSQL";
     private const string DefaultCalls =
-        "write,write:256,write:1,clear,remind,forget,cold,new,transfer,hot,indexed,unique,point,point:1,page,api:1,tool:1";
+        "write,write:256,write:1,clear,remind,forget,cold,new,transfer,hot,four,view,indexed,unique,point,point:1,page,api:1,tool:1";
 
     // The grains that are written again and again; and those that one round may use up.
     private const int Active = 1024;
@@ -198,6 +198,14 @@ internal sealed class CallsBenchmark : IBenchmark
             ),
             "hot" => new("The same, with one shared grain", Redis, static (grains, caller, _) =>
                 grains.GetGrain<IPaymentGrain>(caller + 1).PayAsync(0)
+            ),
+            "four" => new("Transaction on four grains", Redis, static (grains, caller, _) =>
+                grains
+                    .GetGrain<IPaymentGrain>(caller + 1)
+                    .ShareAsync([(-3 * caller) - 1, (-3 * caller) - 2, (-3 * caller) - 3])
+            ),
+            "view" => new("Transaction that reads one grain", Redis, static (grains, caller, _) =>
+                grains.GetGrain<IPurseGrain>(caller + 1).GetCentsAsync()
             ),
             "point" => new("Query for one state", PostgreSql, (grains, caller, _) =>
                 ExpectAsync(

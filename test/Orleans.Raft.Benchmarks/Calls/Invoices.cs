@@ -48,12 +48,18 @@ internal interface IPurseGrain : IGrainWithIntegerKey
 {
     [Transaction(TransactionOption.Join)]
     Task AddAsync(int cents);
+
+    [Transaction(TransactionOption.Create)]
+    Task<long> GetCentsAsync();
 }
 
 internal interface IPaymentGrain : IGrainWithIntegerKey
 {
     [Transaction(TransactionOption.Create)]
     Task PayAsync(long payee);
+
+    [Transaction(TransactionOption.Create)]
+    Task ShareAsync(long[] payees);
 }
 
 [GrainType(Type)]
@@ -130,6 +136,8 @@ internal sealed class PurseGrain([TransactionalState("purse", "plain")] ITransac
         IPurseGrain
 {
     public Task AddAsync(int cents) => purse.PerformUpdate(one => one.Cents += cents);
+
+    public Task<long> GetCentsAsync() => purse.PerformRead(static one => one.Cents);
 }
 
 internal sealed class PaymentGrain : Grain, IPaymentGrain
@@ -138,6 +146,15 @@ internal sealed class PaymentGrain : Grain, IPaymentGrain
     {
         await GrainFactory.GetGrain<IPurseGrain>(this.GetPrimaryKeyLong()).AddAsync(-1);
         await GrainFactory.GetGrain<IPurseGrain>(payee).AddAsync(1);
+    }
+
+    public async Task ShareAsync(long[] payees)
+    {
+        await GrainFactory.GetGrain<IPurseGrain>(this.GetPrimaryKeyLong()).AddAsync(-payees.Length);
+        foreach (var payee in payees)
+        {
+            await GrainFactory.GetGrain<IPurseGrain>(payee).AddAsync(1);
+        }
     }
 }
 
