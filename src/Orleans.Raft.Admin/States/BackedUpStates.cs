@@ -22,7 +22,7 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
         CancellationToken cancellationToken
     )
     {
-        var found = new List<(StateId, (StateId, RaftStateRecord))>();
+        var found = new List<(StateId Id, RaftStateRecord Record)>();
         var silo = services.GetRequiredService<BackupContext>();
         source = new ReadAheadSink(source);
         var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);
@@ -36,9 +36,20 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
             await SearchAsync(part, chain.ReadAsync(part, reader, silo.Keys, silo.DataDirectory, cancellationToken));
         }
 
+        var committed = new HashSet<Guid>();
+        if (found.Exists(one => _stores[one.Id.Provider].Access.HasPrepared(one.Record)))
+        {
+            await FindCommitsAsync(chain, source, committed, progress, cancellationToken);
+        }
+
+        var resolved =
+            from one in found
+            let record = _stores[one.Id.Provider].Access.Resolve(one.Record, committed)
+            where record is not null
+            select (one.Id, (one.Id, record));
         try
         {
-            var (id, record) = choice.Single(found, place);
+            var (id, record) = choice.Single([.. resolved], place);
             return StateValueView.Of(StateView.Of(id, choice.Forms), record, choice.Forms) with
             {
                 Ambiguity = choice.Ambiguity,
@@ -56,7 +67,29 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
             {
                 var id = RecordKey.Create(record.GrainId, record.StateName);
                 var own = new StateId(part.Name, id);
-                found.Add((own, (own, _stores[part.Name].ToRecord(id, record.SerializerId, record.Payload))));
+                found.Add((own, _stores[part.Name].ToRecord(id, record.SerializerId, record.Payload)));
+            }
+        }
+    }
+
+    // The manager of a transaction may be in any provider.
+    private async Task FindCommitsAsync(
+        BackupChain chain,
+        IRaftBackupSink source,
+        HashSet<Guid> committed,
+        IProgress<RaftBackupProgress> progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var silo = services.GetRequiredService<BackupContext>();
+        var stores = StateStore.Select(services, name: null).ToDictionary(static store => store.Provider);
+        RaftBackupPart[] parts = [.. chain.Whole.Parts.Where(part => stores.ContainsKey(part.Name))];
+        var reader = new PartReader(source, "Searching", parts.Sum(static part => part.Bytes), progress);
+        foreach (var part in parts)
+        {
+            await foreach (var record in chain.ReadAsync(part, reader, silo.Keys, silo.DataDirectory, cancellationToken))
+            {
+                committed.UnionWith(stores[part.Name].Access.CommitsOf(record));
             }
         }
     }

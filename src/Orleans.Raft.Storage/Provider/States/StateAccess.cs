@@ -1,5 +1,7 @@
+using System.Collections.Frozen;
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Records;
 using Orleans.Storage;
 using Orleans.Transactions;
 
@@ -16,9 +18,9 @@ namespace Orleans.Raft.Storage.States;
 /// And it may have no value at all. Only its grain can <b>settle</b> it, that is, learn and store the outcomes.
 /// </para>
 /// <para>
-/// So a reader has a record with prepared changes settled, and reads it again. A writer waits for a version that has
-/// neither those nor commit records, and changes only that version. It then deactivates the grain, which would
-/// otherwise answer from the former state in its memory.
+/// So a reader has a record with prepared changes settled, reads it again, and keeps only its committed value. A writer
+/// waits for a version that has neither those nor commit records, and changes only that version. It then deactivates
+/// the grain, which would otherwise answer from the former state in its memory.
 /// </para>
 /// </remarks>
 /// <param name="provider">The provider's name.</param>
@@ -42,6 +44,9 @@ internal sealed class StateAccess(
 
     // How far a listing reads on while a state is being settled.
     private const int MaxOpenRecords = 64;
+
+    private const string SettlingRemedy =
+        "Try again when all grains of the transaction can be activated, and 'orleans-raft status' is healthy.";
 
     // After a crash, the grains need a while to become available again.
     private static readonly TimeSpan SettlingLimit = TimeSpan.FromSeconds(20);
@@ -76,7 +81,7 @@ internal sealed class StateAccess(
 
         if (!type.PreparedOf(stored).Any())
         {
-            return type.ValueOf(stored) is null ? null : record;
+            return Resolve(record, type, stored, FrozenSet<Guid>.Empty);
         }
 
         var limit = Deadline.After(SettlingLimit, time);
@@ -84,15 +89,35 @@ internal sealed class StateAccess(
         {
             if (!await limit.TryPauseAsync(Pauses.After(attempt), cancellationToken))
             {
-                throw failure;
+                throw new RaftUnavailableException($"{failure.Message} {SettlingRemedy}");
             }
         }
 
         // What is prepared now belongs to transactions that had not committed when the first record was read.
         var settled = await Records.ReadAsync(id, cancellationToken);
-        var hasNoValue = settled is null || (type.TryRead(settled) is { } latest && type.ValueOf(latest) is null);
-        return hasNoValue ? null : settled;
+        return settled is null ? null : Resolve(settled, FrozenSet<Guid>.Empty);
     }
+
+    /// <summary>The transactions that a record of a backup shows to have committed.</summary>
+    public IEnumerable<Guid> CommitsOf(RaftStateRecord record) =>
+        TryOpen(record) is (var type, var stored) ? type.CommitsOf(stored) : [];
+
+    /// <summary>Whether a record of a backup has prepared changes.</summary>
+    public bool HasPrepared(RaftStateRecord record) =>
+        TryOpen(record) is (var type, var stored) && type.PreparedOf(stored).Any();
+
+    /// <summary>
+    /// Settles a record without its grain, as for a backup, whose transactions the grains have long forgotten. Returns
+    /// null if that leaves no value.
+    /// </summary>
+    /// <param name="record">The record.</param>
+    /// <param name="committed">The transactions that had committed.</param>
+    public RaftStateRecord? Resolve(RaftStateRecord record, IReadOnlySet<Guid> committed) =>
+        TryOpen(record) is (var type, var stored) ? Resolve(record, type, stored, committed) : record;
+
+    /// <summary>What other grains need of a record, which is none of its values; null if they need nothing.</summary>
+    public RaftStateRecord? KeepOnlyCommits(RaftStateRecord record) =>
+        TryOpen(record) is (var type, var stored) ? Replace(record, type, type.OnlyCommitsOf(stored)) : null;
 
     /// <summary>The same for the records of a listing, in their order. It leaves out those without a value.</summary>
     /// <inheritdoc cref="ReadAsync" path="/exception"/>
@@ -138,7 +163,8 @@ internal sealed class StateAccess(
         return found
             ?? throw new RaftUnavailableException(
                 $"The state {id} was not changed, because transactions still need its record. "
-                    + (obstacle?.Message ?? "Try again when its grain is less busy, and their other grains answer.")
+                    + (obstacle is null ? "Its grain may be too busy." : obstacle.Message)
+                    + $" {SettlingRemedy}"
             );
     }
 
@@ -188,6 +214,44 @@ internal sealed class StateAccess(
 
     private StoredClass? TransactionalClassOf(RaftStateId id) =>
         serializers.StoredClassOf(id) is { IsTransactional: true } type && settler.Serves(provider) ? type : null;
+
+    // The records of a backup know no serializers.
+    private (StoredClass Type, object Stored)? TryOpen(RaftStateRecord record)
+    {
+        if (TransactionalClassOf(new(record.GrainId, record.StateName)) is not { } type)
+        {
+            return null;
+        }
+
+        var readable = With(record, record.SerializerId, record.Payload);
+        return type.TryRead(readable) is { } stored ? (type, stored) : null;
+    }
+
+    // A copy with prepared changes or commit records would make its grain call the others of those transactions.
+    private RaftStateRecord? Resolve(
+        RaftStateRecord record,
+        StoredClass type,
+        object stored,
+        IReadOnlySet<Guid> committed
+    )
+    {
+        var isPlain = type.IsSettled(stored) && type.ValueOf(stored) is not null;
+        return isPlain ? record : Replace(record, type, type.Resolve(stored, committed));
+    }
+
+    private RaftStateRecord? Replace(RaftStateRecord record, StoredClass type, object? stored)
+    {
+        if (stored is null)
+        {
+            return null;
+        }
+
+        var written = type.Write(stored, serializers.Of(record.SerializerId));
+        return With(record, written.SerializerId, written.Payload.ToMemory());
+    }
+
+    private RaftStateRecord With(RaftStateRecord record, SerializerId serializerId, ReadOnlyMemory<byte> payload) =>
+        new(record.GrainId, record.StateName, serializerId, payload, record.ETag, serializers);
 
     private async Task<RaftException?> TrySettleAsync(RaftStateId id, CancellationToken cancellationToken)
     {

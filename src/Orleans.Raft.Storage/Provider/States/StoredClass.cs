@@ -77,6 +77,21 @@ internal abstract class StoredClass
     /// <summary>Whether no transaction needs the record any more.</summary>
     public virtual bool IsSettled(object stored) => true;
 
+    /// <summary>The transactions whose commit records it has.</summary>
+    public virtual IEnumerable<Guid> CommitsOf(object stored) => [];
+
+    /// <summary>
+    /// A settled copy, in which the prepared changes of these transactions have committed, and all others have aborted.
+    /// Null if that has no value.
+    /// </summary>
+    public virtual object? Resolve(object stored, IReadOnlySet<Guid> committed) => stored;
+
+    /// <summary>A copy that has only the commit records; null if there are none.</summary>
+    public virtual object? OnlyCommitsOf(object stored) => null;
+
+    /// <summary>Serializes an object of this class.</summary>
+    public abstract SerializedState Write(object stored, StateSerializer serializer);
+
     private static StoredClass? Create(Type stored) =>
         Definitions.TryGetValue(stored.GetGenericTypeDefinition(), out var own)
             ? (StoredClass?)Activator.CreateInstance(own.MakeGenericType(stored.GenericTypeArguments))
@@ -88,6 +103,12 @@ internal abstract class StoredClass<TStored> : StoredClass
     where TStored : class, new()
 {
     public override object? Read(RaftStateRecord record) => record.GetStored<TStored>();
+
+    public override SerializedState Write(object stored, StateSerializer serializer)
+    {
+        var writer = serializer.For<TStored>();
+        return new(writer.SerializerId, writer.Serialize((TStored)stored));
+    }
 
     public override object Next(object? before, object value) => Follow((TStored?)before ?? new(), value);
 
@@ -167,6 +188,34 @@ internal sealed class TransactionalClass<T> : StoredClass<TransactionalStateReco
         PendingOf((TransactionalStateRecord<T>)stored).Select(static one => one.State);
 
     public override bool IsSettled(object stored) => IsSettled((TransactionalStateRecord<T>)stored);
+
+    public override IEnumerable<Guid> CommitsOf(object stored) =>
+        ((TransactionalStateRecord<T>)stored).Metadata.CommitRecords.Keys;
+
+    // Each change builds on those before it. Its events may follow the transaction's id.
+    public override object? Resolve(object stored, IReadOnlySet<Guid> committed)
+    {
+        var record = (TransactionalStateRecord<T>)stored;
+        var last = PendingOf(record)
+            .Where(one => Guid.TryParse(one.TransactionId.Split(' ')[0], out var id) && committed.Contains(id))
+            .MaxBy(static one => one.SequenceId);
+        var value = last is null ? CommittedOf(record) : last.State;
+        if (value is null)
+        {
+            return null;
+        }
+
+        var resolved = Create(value, last?.SequenceId ?? record.CommittedSequenceId);
+        resolved.Metadata.TimeStamp = record.Metadata.TimeStamp;
+        return resolved;
+    }
+
+    public override object? OnlyCommitsOf(object stored)
+    {
+        var rest = Create(value: null, sequence: 0);
+        rest.Metadata = ((TransactionalStateRecord<T>)stored).Metadata;
+        return rest.Metadata.CommitRecords.Count > 0 ? rest : null;
+    }
 
     // Other participants may still need the commit records.
     protected override TransactionalStateRecord<T> Follow(TransactionalStateRecord<T> before, object value)
