@@ -128,6 +128,12 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
         var count = 0;
         foreach (var part in _batch.Parts)
         {
+            // The batch was read before, and still has the content.
+            if (_batch.HasEvents && agent.Cache.Erased.IsErased(agent.Queue.Local.ReadEntry(part.Number)))
+            {
+                return count == 0 ? (part.Count, true) : (count, false);
+            }
+
             if (
                 _batch.HasEvents
                 && agent.Queue.Local.ReadSkips(part.Number).From(part.First, Id.Subscription) is var (first, last)

@@ -58,6 +58,8 @@ internal sealed class QueueCache(
 
     public Serializer Serializer => serializer;
 
+    public ErasedEntries Erased { get; } = new(serializer);
+
     /// <summary>Subscriptions of clients that are not connected, and the timestamp since when.</summary>
     public Dictionary<Guid, long> Unreachable { get; } = [];
 

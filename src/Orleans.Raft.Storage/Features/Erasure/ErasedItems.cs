@@ -72,7 +72,7 @@ internal sealed class ErasedItems(IServiceProvider services)
         foreach (var provider in StreamProviders)
         {
             var streams = target.Streams.Where(one => one.Provider == provider.Name).Select(static one => one.Id);
-            var filter = new EventFilter([.. streams], target.Key, target.Covers);
+            var filter = new EventFilter(streams.ToHashSet().Contains, target.Key, target.Covers);
             found.Add(new("events", provider.Name, await provider.VisitAsync(filter, erases, cancellationToken)));
         }
 

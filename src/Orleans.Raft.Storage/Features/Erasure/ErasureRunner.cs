@@ -124,6 +124,7 @@ internal sealed partial class ErasureRunner(
                 _failing.TryRemove(id, out _);
             }
 
+            await Task.WhenAll(items.StreamProviders.Select(provider => provider.AwaitRetriesAsync(stopping)));
             await RewriteAsync(stopping);
             var now = raft.Time.GetUtcNow();
             await store.ChangeAsync(id, one => one with { Target = null, Completed = now, Obstacle = null }, stopping);
