@@ -37,10 +37,35 @@ internal sealed class JournalEraser(RaftJournalStorage storage)
         await SweepAsync(cancellationToken);
     }
 
-    // A job that is still due was scheduled after the erasure, unless its shard runs and cancels none.
-    private static List<(int From, int To)> FindEnded(byte[] journal, Func<GrainId, bool> isErased, bool isPoisoned)
+    /// <summary>Blanks all jobs of the grains in a shard that has no owner yet, and returns those that would run.</summary>
+    public async Task<List<DurableJob>> BlankAllAsync(
+        JournalSummary summary,
+        Func<GrainId, bool> isErased,
+        CancellationToken cancellationToken
+    )
     {
-        var due = isPoisoned ? [] : JobOrphans.Replay(journal).Select(static job => job.Id).ToHashSet();
+        if (summary.Format != JobOrphans.JsonFormat)
+        {
+            return [];
+        }
+
+        var journal = new RaftJournal(storage, summary.Id);
+        await journal.BlankAsync(content => FindEnded(content, isErased, areAllEnded: true), cancellationToken);
+        if (summary.Properties.ContainsKey(JobShards.PoisonedProperty))
+        {
+            return [];
+        }
+
+        return
+        [
+            .. JobOrphans.Replay(await journal.PeekAsync(cancellationToken)).Where(job => isErased(job.TargetGrainId)),
+        ];
+    }
+
+    // A job that is still due was scheduled after the erasure, unless its shard runs and cancels none.
+    private static List<(int From, int To)> FindEnded(byte[] journal, Func<GrainId, bool> isErased, bool areAllEnded)
+    {
+        var due = areAllEnded ? [] : JobOrphans.Replay(journal).Select(static job => job.Id).ToHashSet();
         var pieces = new List<(int From, int To)>();
         var reader = new Utf8JsonReader(journal, new JsonReaderOptions { AllowMultipleValues = true });
         while (reader.Read())

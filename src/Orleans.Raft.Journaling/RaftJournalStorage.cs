@@ -123,6 +123,42 @@ internal sealed class RaftJournalStorage(
         new JournalEraser(this).RunAsync(isErased, cancellationToken);
 
     /// <inheritdoc/>
+    public async Task<(List<GrainId> Journals, List<GrainItem> Jobs)> EraseRestoredAsync(
+        Func<GrainId, bool> isErased,
+        Func<RaftGroupId, bool> isRestored,
+        CancellationToken cancellationToken
+    )
+    {
+        var groupOf = await rows.FindGroupsAsync(cancellationToken);
+        var grainOf = GrainItem.ParserOf(services);
+        var manager = services.GetService<AdoptingJobManager>();
+        var journals = new List<GrainId>();
+        var jobs = new List<GrainItem>();
+        var restored = SummarizeAsync(null, null, cancellationToken)
+            .Where(one => isRestored(groupOf(JournalKeys.HeadOf(one.Id))));
+        await foreach (var journal in restored)
+        {
+            if (JobShards.Contains(journal.Id))
+            {
+                var due = await new JournalEraser(this).BlankAllAsync(journal, isErased, cancellationToken);
+                if (manager is not null)
+                {
+                    jobs.AddRange(
+                        due.Select(job => new GrainItem(job.TargetGrainId, token => manager.CancelAsync(job, token)))
+                    );
+                }
+            }
+            else if (isErased(grainOf(journal.Id)))
+            {
+                await new RaftJournal(this, journal.Id).DeleteAsync(cancellationToken);
+                journals.Add(grainOf(journal.Id));
+            }
+        }
+
+        return (journals, jobs);
+    }
+
+    /// <inheritdoc/>
     public async Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken)
     {
         var ids = await HeadsAsync(null, null, null, cancellationToken)

@@ -16,6 +16,16 @@ internal interface IJournalList
     Task RemoveLeftoversAsync(Func<GrainId, bool> isErased, CancellationToken cancellationToken);
 
     /// <summary>
+    /// Deletes the journals of some grains from groups that do not serve yet, and blanks their jobs. Returns those
+    /// journals, and the jobs, which can be canceled only once the groups serve.
+    /// </summary>
+    Task<(List<GrainId> Journals, List<GrainItem> Jobs)> EraseRestoredAsync(
+        Func<GrainId, bool> isErased,
+        Func<RaftGroupId, bool> isRestored,
+        CancellationToken cancellationToken
+    );
+
+    /// <summary>
     /// Deletes all journals, which no grain may have open, except those of durable jobs: Orleans keeps them open.
     /// False, and nothing is deleted, if there are jobs of which no <see cref="IJobObserver"/> could hear.
     /// </summary>

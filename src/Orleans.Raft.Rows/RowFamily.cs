@@ -45,7 +45,8 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
     /// <exception cref="RaftUnavailableException">A restore is incomplete.</exception>
     public async ValueTask RequireOpenAsync(CancellationToken cancellationToken)
     {
-        if (metadataStore is not null)
+        // The restore itself erases events and journals.
+        if (metadataStore is not null && !Cluster.EmptiedGroups.IsInRestore)
         {
             await RingAsync(cancellationToken);
             metadataStore.RequireOpen();

@@ -18,6 +18,9 @@ internal static class ExitCode
     /// <summary>The change may or may not have happened, or it continues unwatched.</summary>
     public const int Unknown = 4;
 
+    /// <summary>Only of <c>erase</c>: the erasure has completed, and has found nothing to delete.</summary>
+    public const int NothingFound = 5;
+
     /// <summary>The command line is wrong, and nothing was looked at: EX_USAGE of sysexits.h.</summary>
     public const int Misused = 64;
 

@@ -4,7 +4,10 @@ using Orleans.Hosting;
 using Orleans.Journaling;
 using Orleans.Journaling.Json;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Journaling.Tests;
@@ -101,6 +104,34 @@ public sealed class ErasedJournalTests(ErasedJournalTests.Shared shared) : IClas
             Erasures.EraseAsync(erasure, new Canceling(stop), stop.Token)
         );
         await Until.AsyncTrue(() => Erasures.FindAsync(erasure), static found => found is []);
+    }
+
+    [Fact]
+    public async Task A_silo_that_misses_an_answer_is_asked_again()
+    {
+        var peers = Silo.Services.GetRequiredService<ErasurePeers>();
+        var requests = 0;
+        Silo.Services.GetRequiredService<IFeatureHost>()
+            .Peers.Answer(PeerRequest.QuestionOneofCase.Erasure, async request =>
+                Interlocked.Increment(ref requests) == 1
+                    ? throw new TimeoutException()
+                    : new PeerAnswer { Erasure = await peers.AnswerAsync(request.Erasure, None) }
+            );
+
+        var missed = await Assert.ThrowsAsync<RaftUnavailableException>(() => peers.RunAsync(["s1"], CatchUp(), None));
+        Assert.EndsWith("It is asked again.", missed.Message, StringComparison.Ordinal);
+        await peers.RunAsync(["s1"], CatchUp(), None);
+
+        static ErasureRequest CatchUp() => new() { Step = ErasureRequest.Types.Step.CatchUp };
+    }
+
+    [Fact]
+    public void The_tasks_of_an_erasure_can_share_the_lookup_of_grain_classes()
+    {
+        var keys = new GrainKeys(Silo.Services);
+        Parallel.For(0, 20_000, new() { MaxDegreeOfParallelism = 16 }, number =>
+            Assert.Equal((null, typeof(LedgerGrain)), (keys.ClassOf($"none-{number}"), keys.ClassOf("ledger")))
+        );
     }
 
     private Task<DurableJob> ScheduleAsync(string key, string text) =>

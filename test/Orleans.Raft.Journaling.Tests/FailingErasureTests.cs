@@ -65,6 +65,12 @@ public sealed class FailingErasureTests
         public Task RemoveLeftoversAsync(Func<GrainId, bool> isErased, CancellationToken cancellationToken) =>
             IsAway ? throw new RaftUnavailableException("The journals are away.") : Task.CompletedTask;
 
+        public Task<(List<GrainId> Journals, List<GrainItem> Jobs)> EraseRestoredAsync(
+            Func<GrainId, bool> isErased,
+            Func<RaftGroupId, bool> isRestored,
+            CancellationToken cancellationToken
+        ) => throw new NotSupportedException();
+
         public Task<bool> TryDeleteAllAsync(CancellationToken cancellationToken) => Task.FromResult(true);
     }
 }

@@ -78,7 +78,7 @@ public sealed class KilledErasureTests
     }
 
     // Compression leaves parts of a random text as they are. That the other person is found shows it.
-    private static string[] PlacesIn(string key, string directory)
+    public static string[] PlacesIn(string key, string directory)
     {
         while (true)
         {

@@ -38,25 +38,26 @@ internal static class People
     public static void AddTo(HostApplicationBuilder builder)
     {
         builder.Logging.AddFilter("Orleans.Raft.Storage.Erasure", LogLevel.Information);
-        builder.UseOrleans(static silo =>
-            silo.AddRaftGrainStorage(Provider, static options =>
-                {
-                    options.Groups = 2;
-                    options.ChangeFeedProvider = "events";
-                    options.Indexes.Add(
-                        RaftIndex.For<PersonGrain, Profile>("profile").On("address", static one => one.Address).Unique()
-                    );
-                })
-                .AddRaftStreams("events", static options =>
-                {
-                    options.Groups = 1;
-                    options.DeadLetterAfterRejections = 2;
-                })
-                .UseRaftReminderService(static (Configuration.RaftReminderOptions options) => options.Groups = 1)
-                .UseTransactions()
-                .AddRaftAdmin()
-        );
+        builder.UseOrleans(AddTo);
     }
+
+    public static void AddTo(ISiloBuilder silo) =>
+        silo.AddRaftGrainStorage(Provider, static options =>
+            {
+                options.Groups = 2;
+                options.ChangeFeedProvider = "events";
+                options.Indexes.Add(
+                    RaftIndex.For<PersonGrain, Profile>("profile").On("address", static one => one.Address).Unique()
+                );
+            })
+            .AddRaftStreams("events", static options =>
+            {
+                options.Groups = 1;
+                options.DeadLetterAfterRejections = 2;
+            })
+            .UseRaftReminderService(static (Configuration.RaftReminderOptions options) => options.Groups = 1)
+            .UseTransactions()
+            .AddRaftAdmin();
 
     public static async Task<string> AnswerAsync(IServiceProvider services, string[] words)
     {

@@ -195,6 +195,10 @@ public sealed class UniqueTransactional([TransactionalState("state")] ITransacti
 public sealed class ForeignTransactional([TransactionalState("state", "other")] ITransactionalState<Tally> tally)
     : TransactionalTally(tally);
 
+[GrainType("made-transactional")]
+public sealed class MadeTransactional(ITransactionalStateFactory factory)
+    : TransactionalTally(factory.Create<Tally>(new(new TransactionalStateAttribute("state", "Default"))));
+
 /// <summary>Its class does not show that its state is transactional.</summary>
 [GrainType("hidden-outbox")]
 public sealed class HiddenSender(IServiceProvider services, [RaftOutbox("state")] IRaftOutbox outbox)

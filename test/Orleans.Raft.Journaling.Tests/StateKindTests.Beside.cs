@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 using Orleans.Transactions;
 using Xunit;
@@ -31,6 +32,62 @@ public sealed partial class StateKindTests
             _ => (await PullAsync(way is "new feed" ? null : cursor)).Records,
         };
         Assert.Equal(hasCommitted ? [1, 2] : [1], records.Last(one => one.GrainId == grain).GetState<Tally>()!.Numbers);
+    }
+
+    [Fact]
+    public async Task A_transactional_state_from_the_factory_is_listed_imported_and_settled_like_any_other()
+    {
+        const string Made = "made-transactional";
+        var grain = Joint(Made, "b");
+        await LeavePreparedAsync(Made, hasCommitted: true, number: 2);
+        var listed = await Catalog.ExportAsync().SingleAsync(one => one.GrainId == grain.GetGrainId());
+        Assert.Equal([1, 2], listed.GetState<Tally>()!.Numbers);
+
+        await ImportAsync(grain, Replacing, 5);
+        Assert.Equal(5, Assert.Single(await grain.ListAsync()));
+
+        await Test.ResetAsync();
+        await LeavePreparedAsync(Made, hasCommitted: true, number: 3, committed: Overdue);
+        await Until.AsyncTrue(
+            () => StoredAsync(grain.GetGrainId()),
+            static record => record.CommittedState.Numbers is [1, 3]
+        );
+    }
+
+    [Fact]
+    public async Task A_listed_record_has_nothing_of_its_transactions()
+    {
+        await LeavePreparedAsync(Bare, hasCommitted: true, number: 2);
+        var manager = await RecordAsync(Bare);
+        Assert.Empty(manager.GetState<TransactionalStateRecord<Tally>>()!.Metadata.CommitRecords);
+    }
+
+    [Fact]
+    [Trait("Suite", "Nightly")]
+    public async Task A_transaction_whose_manager_has_no_class_fails_a_listing_and_a_clear_with_its_cause()
+    {
+        var owner = ParticipantOf(Bare, "stuck");
+        var stuck = new TransactionalStateRecord<Tally>();
+        stuck.PendingStates.Add(
+            new()
+            {
+                SequenceId = 1,
+                TransactionId = $"{Guid.NewGuid()}",
+                TransactionManager = ParticipantOf("removed", "manager"),
+                State = new(),
+            }
+        );
+        await StoreAsync(owner, stuck);
+        var access = Test.Services.GetRequiredKeyedService<StateAccess>(Provider);
+
+        const string Cause = "RaftUnavailableException.*waits for the outcome.*removed/manager.*Try again when";
+        await Task.WhenAll(
+            RefuseAsync(Cause, () => Catalog.ExportAsync().ToListAsync().AsTask().WaitAsync(Until.Limit)),
+            RefuseAsync(Cause, () =>
+                access.ReadForChangeAsync(new(owner.Reference.GrainId, "state"), None).WaitAsync(Until.Limit)
+            )
+        );
+        await StoreAsync(owner, new());
     }
 
     [Theory]

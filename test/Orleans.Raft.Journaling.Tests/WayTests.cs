@@ -24,14 +24,18 @@ public sealed class WayTests(ITestOutputHelper output)
     [Fact]
     [Trait("Suite", "Nightly")]
     public Task Each_way_gives_the_answer_of_the_grain_for_each_kind_of_state() =>
-        RunAsync(EachKind, costly: [.. EachKind.Where(static type => type.Kind is "Transactional")]);
+        RunAsync(
+            EachKind,
+            costly: [.. EachKind.Where(static type => type.Kind is "Transactional")],
+            replacesCluster: false
+        );
 
     [Fact]
     [Trait("Suite", "Nightly")]
     public Task Each_way_gives_the_answer_of_the_grain_for_each_kind_of_state_with_each_kind_of_key() =>
-        RunAsync(CellClass.All, costly: EachKind);
+        RunAsync(CellClass.All, costly: EachKind, replacesCluster: true);
 
-    private async Task RunAsync(CellClass[] classes, CellClass[] costly)
+    private async Task RunAsync(CellClass[] classes, CellClass[] costly, bool replacesCluster)
     {
         await using var rig = new SiloRig { Program = typeof(Program).Assembly.Location };
         rig.Settings.Remove("Orleans:GrainStorage:raft:ProviderType");
@@ -39,6 +43,7 @@ public sealed class WayTests(ITestOutputHelper output)
         rig.Settings["Orleans:Journaling:Default:ProviderType"] = "Raft";
         rig.Settings["Orleans:Journaling:Default:Groups"] = "2";
         rig.Settings[WaySilo.ClassesSetting] = string.Join(' ', classes.Select(static type => type.GrainType));
+        rig.Settings["Orleans:Raft:Backup:Directory"] = rig.PathOf("backups");
         await StartAsync(rig);
         using var ways = new Ways(rig);
         var wrong = new ConcurrentQueue<string>();
@@ -47,6 +52,7 @@ public sealed class WayTests(ITestOutputHelper output)
             List<Cell> cells =
             [
                 .. from way in ways.All.Index()
+                where replacesCluster || !way.Item.ReplacesCluster
                 from type in classes
                 where way.Item.Suits(type) && (!way.Item.IsCostly || costly.Contains(type))
                 select new Cell(way.Item, type, number: 1000 + (100 * number) + way.Index),
@@ -57,10 +63,10 @@ public sealed class WayTests(ITestOutputHelper output)
             await Ways.InsistAsync(ways.PullAsync);
             await (moment is "killed" ? KillUnderLoadAsync(rig, cells) : Task.CompletedTask);
             var splitting = moment is "split" ? SplitAsync(ways) : Task.CompletedTask;
-            foreach (var together in cells.GroupBy(static cell => cell.Way.ChangesAll).OrderBy(static one => one.Key))
+            foreach (var together in cells.GroupBy(static cell => cell.Way.Round).OrderBy(static one => one.Key))
             {
                 // No grain is asked before all ways have answered, since that would settle its transactions.
-                ways.Begin([.. together]);
+                ways.Begin([.. together], splitting);
                 var answers = await Task.WhenAll(together.Select(AnswerAsync));
                 await Task.WhenAll(together.Zip(answers, (cell, answer) => CheckAsync(moment, cell, answer)));
             }
@@ -94,7 +100,7 @@ public sealed class WayTests(ITestOutputHelper output)
 
             // The twin took part in each transaction of the cell's grain, and only a restore of all may change it.
             var twin = await ways.AskGrainAsync(cell.Twin);
-            if (twin != (answer.Twin ?? twin) || (!cell.Way.ChangesAll && twin < cell.Acknowledged))
+            if (twin != (answer.Twin ?? twin) || (cell.Way.Round == 0 && twin < cell.Acknowledged))
             {
                 wrong.Enqueue(
                     $"{name}, twin: {answer.Twin}, the grain has {twin}, of {cell.Acknowledged} acknowledged"
@@ -103,11 +109,10 @@ public sealed class WayTests(ITestOutputHelper output)
         }
     }
 
-    private static async Task StartAsync(SiloRig rig)
+    private static Task StartAsync(SiloRig rig)
     {
         rig.Launch(1, 2, 3);
-        await Task.WhenAll(rig.Running.Select(static silo => silo.ExpectAsync("describe any", ";")));
-        await rig.ConnectAsync();
+        return Ways.ConnectAsync(rig);
     }
 
     private static async Task SplitAsync(Ways ways)

@@ -19,8 +19,11 @@ internal sealed record Way(string Name, Func<Cell, GrainId, Task<long>> RunAsync
 {
     public bool OnlyReads { get; init; }
 
-    /// <summary>Whether it changes the grains of other ways too, so that it runs after those are checked.</summary>
-    public bool ChangesAll { get; init; }
+    /// <summary>A way that changes the grains of others too has a later round, which begins when those are checked.</summary>
+    public int Round { get; init; }
+
+    /// <summary>Whether it starts the silos anew.</summary>
+    public bool ReplacesCluster { get; init; }
 
     /// <summary>Whether each run takes seconds of processor time, so that it gets fewer classes.</summary>
     public bool IsCostly { get; init; }
@@ -63,7 +66,12 @@ internal sealed class Ways(SiloRig rig) : IDisposable
             new("state clear", ClearAsync),
             new("state restore", RestoreAsync),
             new("erase", EraseAsync) { IsCostly = true },
-            new("backup and restore", async (_, grain) => (await _restored!.Value)[grain]) { ChangesAll = true },
+            new("backup and restore", async (_, grain) => (await _restored!.Value)[grain]) { Round = 1 },
+            new("restore of the cluster", async (_, grain) => (await _restored!.Value)[grain])
+            {
+                Round = 2,
+                ReplacesCluster = true,
+            },
         ];
 
     public IWayGrain Silo => rig.Client.GetGrain<IWayGrain>(0);
@@ -88,11 +96,18 @@ internal sealed class Ways(SiloRig rig) : IDisposable
             return true;
         });
 
-    /// <summary>Prepares what the cells of one run share.</summary>
-    public void Begin(Cell[] cells)
+    /// <summary>Waits until the silos serve, and connects the client.</summary>
+    public static async Task ConnectAsync(SiloRig rig)
+    {
+        await Task.WhenAll(rig.Running.Select(static silo => silo.ExpectAsync("describe any", ";")));
+        await rig.ConnectAsync();
+    }
+
+    /// <summary>Prepares what the cells of one round share.</summary>
+    public void Begin(Cell[] cells, Task splitting)
     {
         _pulled = new(() => InsistAsync(PullAsync));
-        _restored = new(() => BackUpAndRestoreAsync(cells));
+        _restored = new(() => BackUpAndRestoreAsync(cells, splitting));
     }
 
     public async Task<(long Own, long? Twin)> AnswersOfAsync(Cell cell)
@@ -232,13 +247,37 @@ internal sealed class Ways(SiloRig rig) : IDisposable
         return 0;
     }
 
-    private async Task<Dictionary<GrainId, long>> BackUpAndRestoreAsync(Cell[] cells)
+    private async Task<Dictionary<GrainId, long>> BackUpAndRestoreAsync(Cell[] cells, Task splitting)
     {
-        await InsistAsync(() => Silo.BackUpAsync());
+        var isOfCluster = cells[0].Way.ReplacesCluster;
+        var name = $"{Guid.NewGuid()}";
+        await InsistAsync(() => isOfCluster ? RunJobAsync($"backups?name={name}") : Silo.BackUpAsync());
         var totals = await Task.WhenAll(cells.Select(cell => AskGrainAsync(cell.Grain)));
         await Task.WhenAll(cells.Select(AddAsync));
-        await InsistAsync(() => Silo.RestoreAsync());
+        await (isOfCluster ? RestoreClusterAsync(name, splitting) : InsistAsync(() => Silo.RestoreAsync()));
         return cells.Zip(totals).ToDictionary(static one => one.First.Grain, static one => one.Second);
+    }
+
+    private async Task RestoreClusterAsync(string backup, Task splitting)
+    {
+        await splitting;
+        await rig.DisconnectAsync();
+        await rig.KillAsync(1, 2, 3);
+        rig.Wipe([1, 2, 3]);
+        rig.Settings["Orleans:Raft:Backup:WaitForRestore"] = "true";
+        rig.Launch(1, 2, 3);
+        await InsistAsync(() => RunJobAsync($"backups/{backup}/restore"));
+        await ConnectAsync(rig);
+    }
+
+    private async Task RunJobAsync(string path)
+    {
+        var id = (await SendAsync(path, []))["id"];
+        var job = await Until.AsyncTrue(
+            () => InsistAsync(() => SendAsync($"jobs/{id}")),
+            static now => $"{now["state"]}" != "running"
+        );
+        Assert.True($"{job["state"]}" == "succeeded", $"{job}");
     }
 
     private Task<JsonNode> GetAsync(Cell cell, GrainId grain) => SendAsync($"state?{ArgumentsOf(cell, grain)}");

@@ -187,7 +187,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Abstractions Wire Replication Cluster Hosting Client Metadata Records Backup Rows Reminders "
                 + "Streams States Indexes Expiry "
                 + $"StreamInternals Migration Options Import Provider Clustering "
-                + $"Engine.Api Erasure.Api Feed.Api SingleActivation {Hosts}"
+                + $"Engine.Api Erasure Feed.Api SingleActivation {Hosts}"
         ),
         new(
             "Testing",

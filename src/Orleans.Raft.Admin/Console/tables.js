@@ -56,14 +56,17 @@ const aftermath = ({ kind }) => kind === 'restore' ? 'If it has begun to write, 
   : kind.startsWith('index-') ? 'A build continues, and a drop must be repeated.'
   : kind.startsWith('backup-') ? 'Complete backups are not affected.' : 'Moves and splits that it has already requested continue.';
 
+// An erasure continues whatever happens to its job.
+const canCancel = job => job.state === 'running' && job.kind !== 'erase';
+
 export const jobTable = (view, jobs) => table(jobs, job => job.id, [
   { title: 'Job', cell: job => h('div.wrap', h('b', job.title), h('p.soft', job.message, job.secondsLeft > 0 && ` About ${duration(0, 1000 * job.secondsLeft)} left.`)) },
   { title: 'State', cell: job => badge(job.state) },
   { title: 'Progress', cell: job => job.total > 0 && h('span.use', meter(job.done / job.total), `${job.done}/${job.total}`), isMinor: true },
   { title: 'Started', cell: job => [date(job.started), h('p.soft', job.startedBy)], isMinor: true },
-  view.access.canChange && jobs.some(job => job.state === 'running') && {
+  view.access.canChange && jobs.some(canCancel) && {
     title: 'Actions',
-    cell: job => job.state === 'running' && action(view, 'Cancel', () => confirm(view, {
+    cell: job => canCancel(job) && action(view, 'Cancel', () => confirm(view, {
       title: 'Cancel the job?',
       text: `“${job.title}” stops. ${aftermath(job)}`,
       verb: 'Cancel the job',

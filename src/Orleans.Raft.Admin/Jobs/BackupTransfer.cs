@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Threading.Channels;
 using Orleans.Raft.Storage.Backup;
 
@@ -24,6 +25,9 @@ internal sealed class BackupTransfer(bool canRead, TimeProvider time) : IRaftBac
     private readonly Channel<Step> _steps = Channel.CreateBounded<Step>(1);
     private volatile Step? _current;
     private int _count;
+
+    /// <summary>Whether the caller expects to be asked for its list of erasures.</summary>
+    public bool ListsErasures { get; init; }
 
     /// <summary>Tells the caller that no step follows.</summary>
     public void End()
@@ -94,9 +98,23 @@ internal sealed class BackupTransfer(bool canRead, TimeProvider time) : IRaftBac
             ? new Upload(this, step)
             : null;
 
-    /// <inheritdoc/>
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
-        Task.FromResult<IReadOnlyList<string>>([]);
+    /// <summary>Lists only the folders of erasures.</summary>
+    public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        if (!ListsErasures)
+        {
+            return [];
+        }
+
+        var (backup, file) = ErasureFolder.Names;
+        await using var names = await OpenReadAsync(backup, file, cancellationToken);
+        if (names is null)
+        {
+            return [];
+        }
+
+        return await JsonSerializer.DeserializeAsync<string[]>(names, cancellationToken: cancellationToken) ?? [];
+    }
 
     /// <inheritdoc/>
     public async Task DeleteAsync(string backup, string file, CancellationToken cancellationToken) =>

@@ -177,15 +177,16 @@ internal sealed class BackupRoutes : IAdminRoutes
         var transfer = TransferOf(call, isUpload: true);
         var skip = call.Words("skip");
         var id = IdOf(call);
+        var includeErased = IsSet(call, "includeErased");
         return Start(call, "restore", $"Restore the backup {name}", transfer, Aftermath, async job =>
         {
             try
             {
                 var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
-                var backup = await service.RestoreAsync(name, source, skip, job, job.Token);
+                var backup = await service.RestoreAsync(name, source, skip, includeErased, job, job.Token);
                 return (
                     backup,
-                    $"{RestorePointTexts.Subject(name)} is restored: {Contents(backup)}.{Omissions(backup)}"
+                    $"{RestorePointTexts.Subject(name)} is restored: {Contents(backup)}.{Omissions(backup)}{Erasures(backup)}"
                 );
             }
             catch (Exception exception)
@@ -206,7 +207,7 @@ internal sealed class BackupRoutes : IAdminRoutes
         var id = IdOf(call);
         var transfer = TransferOf(call, isUpload: true);
         var choice = StateIdArguments.ToRead(call, "stateId", "stateName");
-        var search = new BackedUpStates(call.Silo.Services, choice);
+        var search = new BackedUpStates(call.Silo.Services, choice) { IncludesErased = IsSet(call, "includeErased") };
         return Start(call, "backup-state", $"Read a state from the backup {name}", transfer, "", async job =>
         {
             var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
@@ -220,7 +221,10 @@ internal sealed class BackupRoutes : IAdminRoutes
     {
         var now = ServiceOf(call).Silo.Time.GetUtcNow();
         var since = call.Optional("since") is { } text ? RestorePointTime.Parse(text, now) : DateTimeOffset.MinValue;
-        var history = new StateHistory(call.Silo.Services, StateIdArguments.ToRead(call));
+        var history = new StateHistory(call.Silo.Services, StateIdArguments.ToRead(call))
+        {
+            IncludesErased = IsSet(call, "includeErased"),
+        };
         call.Silo.Jobs.RequireRoom();
         return Task.FromResult<object?>(
             call.StartJob("backup-history", "Read the history of a state from the backups", async job =>
@@ -285,7 +289,12 @@ internal sealed class BackupRoutes : IAdminRoutes
     private static string NameOf(AdminCall call) => BackupNames.Require(call.Required("name"));
 
     private static BackupTransfer? TransferOf(AdminCall call, bool isUpload) =>
-        IsSet(call, "transfer") ? new BackupTransfer(canRead: isUpload, call.Silo.Time) : null;
+        IsSet(call, "transfer")
+            ? new BackupTransfer(canRead: isUpload, call.Silo.Time)
+            {
+                ListsErasures = isUpload && IsSet(call, "listsErasures"),
+            }
+            : null;
 
     public static bool IsSet(AdminCall call, string argument) =>
         call.Optional(argument) switch
@@ -308,6 +317,13 @@ internal sealed class BackupRoutes : IAdminRoutes
         ) + $" as of {RestorePointTime.Show(backup.Time)}";
 
     private static string Holdings(RaftBackup backup) => RestorePointTexts.Holdings(backup, Contents(backup));
+
+    private static string Erasures(RaftBackup restored) =>
+        (
+            restored.RepeatedErasures == 0
+                ? ""
+                : $" It has repeated {MessageText.Count(restored.RepeatedErasures, "erasure")} that came after the backup."
+        ) + $" {restored.ErasureWarning}".TrimEnd();
 
     private static string Omissions(RaftBackup backup) =>
         (RestorePointTexts.Elsewhere(backup.Parts) is { } lacking ? $" It lacks {lacking}." : "")

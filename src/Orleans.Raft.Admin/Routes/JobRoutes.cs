@@ -9,9 +9,7 @@ internal sealed class JobRoutes : IAdminRoutes
         [
             AdminRoute.Get("jobs", ListAsync),
             AdminRoute.Get("jobs/{id}", async call => await AskAsync(call, AdminRequestKind.Job, job => job.View)),
-            AdminRoute.Post("jobs/{id}/cancel", async call =>
-                await AskAsync(call, AdminRequestKind.CancelJob, job => job.Cancel())
-            ),
+            AdminRoute.Post("jobs/{id}/cancel", CancelAsync),
         ];
 
     /// <summary>The job that a request names. A transfer must not fail because its silo is slow to answer once.</summary>
@@ -26,6 +24,22 @@ internal sealed class JobRoutes : IAdminRoutes
             Jobs = silos.Values.SelectMany(jobs => jobs).OrderByDescending(job => job.Started),
             Silent = silent,
         };
+    }
+
+    private static async Task<object?> CancelAsync(AdminCall call)
+    {
+        if (
+            await AskAsync(call, AdminRequestKind.Job, job => job.View) is
+            { Kind: ErasureRoutes.Kind, State: JobState.Running }
+        )
+        {
+            throw new AdminException(
+                409,
+                "An erasure can't be canceled. 'orleans-raft erase list' shows what it waits for."
+            );
+        }
+
+        return await AskAsync(call, AdminRequestKind.CancelJob, job => job.Cancel());
     }
 
     private static async Task<JobView> AskAsync(

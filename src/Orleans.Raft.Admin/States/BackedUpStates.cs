@@ -1,6 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
 
@@ -14,9 +16,15 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
         .Select(services, choice.Provider)
         .ToDictionary(store => store.Provider);
 
+    // The names of the erasures' entries in the searched parts.
+    private readonly HashSet<string> _erasures = [];
+
+    /// <summary>Whether it shows a state whose grain was erased since the backup.</summary>
+    public bool IncludesErased { get; init; }
+
     /// <summary>A <see cref="StateValueView"/>, or an object with the <c>Problem</c> that there is none, or several.</summary>
     public async Task<object> FindAsync(
-        IRaftBackupSink source,
+        IRaftBackupSink sink,
         RaftBackup backup,
         IProgress<RaftBackupProgress> progress,
         CancellationToken cancellationToken
@@ -24,7 +32,7 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
     {
         var found = new List<(StateId Id, RaftStateRecord Record)>();
         var silo = services.GetRequiredService<BackupContext>();
-        source = new ReadAheadSink(source);
+        var source = new ReadAheadSink(sink);
         var chain = await BackupChain.ReadAsync(source, backup.Name, silo.Keys, progress, cancellationToken);
         RaftBackupPart[] parts = [.. chain.Whole.Parts.Where(part => _stores.ContainsKey(part.Name))];
         var place =
@@ -53,6 +61,9 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
             return StateValueView.Of(StateView.Of(id, choice.Forms), record, choice.Forms) with
             {
                 Ambiguity = choice.Ambiguity,
+                ErasureWarning = IncludesErased
+                    ? null
+                    : await RequireUnerasedAsync(record.GrainId, sink, backup, cancellationToken),
                 Backup = new { backup.Name, backup.Time },
             };
         }
@@ -63,13 +74,48 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
 
         async Task SearchAsync(RaftBackupPart part, IAsyncEnumerable<RaftStateRecord> records)
         {
-            await foreach (var record in records.Where(choice.Matches))
+            await foreach (var record in records)
             {
+                if (ErasedKeys.EntryIn(record) is { } erasure)
+                {
+                    _erasures.Add(erasure.Name);
+                }
+
+                if (!choice.Matches(record))
+                {
+                    continue;
+                }
+
                 var id = RecordKey.Create(record.GrainId, record.StateName);
                 var own = new StateId(part.Name, id);
                 found.Add((own, _stores[part.Name].ToRecord(id, record.SerializerId, record.Payload)));
             }
         }
+    }
+
+    // Returns a warning if that could not be checked.
+    private async Task<string?> RequireUnerasedAsync(
+        GrainId grain,
+        IRaftBackupSink sink,
+        RaftBackup backup,
+        CancellationToken cancellationToken
+    )
+    {
+        var finder = services.GetRequiredService<ErasureFinder>();
+        var known = await finder.ReadListsAsync(sink, backup.ServiceId, backup.Time, cancellationToken);
+        await finder.AddOwnAsync(known, _stores.ContainsKey, cancellationToken);
+        known.HasList |= backup.Cluster == services.GetRequiredService<BackupContext>().Cluster;
+        if (known.After(backup.Time, _erasures.Contains).Find(grain).FirstOrDefault() is not { } erasure)
+        {
+            return known.Warning;
+        }
+
+        var when = erasure.Deleted is { } deleted ? $" at {RestorePointTime.Show(deleted)}," : "";
+        throw new AdminException(
+            409,
+            $"The grain {choice.Forms.Describe(grain)} was erased{when} after the backup '{backup.Name}'. To read or "
+                + "restore its state all the same, add --include-erased."
+        );
     }
 
     // The manager of a transaction may be in any provider.
@@ -87,7 +133,9 @@ internal sealed class BackedUpStates(IServiceProvider services, StateIdArguments
         var reader = new PartReader(source, "Searching", parts.Sum(static part => part.Bytes), progress);
         foreach (var part in parts)
         {
-            await foreach (var record in chain.ReadAsync(part, reader, silo.Keys, silo.DataDirectory, cancellationToken))
+            await foreach (
+                var record in chain.ReadAsync(part, reader, silo.Keys, silo.DataDirectory, cancellationToken)
+            )
             {
                 committed.UnionWith(stores[part.Name].Access.CommitsOf(record));
             }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Admin;
 
@@ -24,6 +25,12 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
     // exist.
     private readonly List<(StateId Id, Version Version)> _found = [];
     private readonly List<(string Provider, Version Version)> _fulls = [];
+
+    // By the name of an erasure's entry, the time of the first link that has it.
+    private readonly Dictionary<string, DateTimeOffset> _erasures = [];
+
+    /// <summary>Whether it tells the versions apart that an erasure has deleted since.</summary>
+    public bool IncludesErased { get; init; }
 
     /// <summary>
     /// The versions, newest first, or an object with the <c>Problem</c> that there is no such state, or several.
@@ -77,7 +84,7 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
                 [.. ids.Select(one => (one, one))],
                 $" in the {MessageText.Count(own.Length, "backup")} of this cluster"
             );
-            var versions = VersionsOf(id);
+            var versions = VersionsOf(id, await FindErasuresAsync(id, cancellationToken));
             return new
             {
                 State = StateView.Of(id, choice.Forms),
@@ -155,7 +162,7 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
                         ? []
                         : await reader
                             .ReadRecordsAsync(link, part, keys, cancellationToken)
-                            .Where(choice.Matches)
+                            .Where(record => !IsErasure(record, link.Time) && choice.Matches(record))
                             .Select(record =>
                                 (
                                     new StateId(part.Name, RecordKey.Create(record.GrainId, record.StateName)),
@@ -174,8 +181,55 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
         }
     }
 
+    private bool IsErasure(RaftStateRecord record, DateTimeOffset time)
+    {
+        if (record.IsDeleted || ErasedKeys.EntryIn(record) is not { } entry)
+        {
+            return false;
+        }
+
+        if (!_erasures.TryGetValue(entry.Name, out var first) || time < first)
+        {
+            _erasures[entry.Name] = time;
+        }
+
+        return true;
+    }
+
+    // The cluster also has the erasures of those that it was restored from.
+    private async Task<ErasureEntry[]> FindErasuresAsync(StateId id, CancellationToken cancellationToken)
+    {
+        var router = services.GetRequiredKeyedService<GroupRouter>(id.Provider);
+        var entries = await ErasedKeys.ListAsync(router, cancellationToken).ToListAsync(cancellationToken);
+        return [.. new ErasedKeys(entries).Find(StateStore.IdOf(id.Key).GrainId)];
+    }
+
+    private Version Mark(Version version, ErasureEntry[] erasures)
+    {
+        var isErased = Array.Exists(erasures, one => one.Follows(version.Time, IsInBackup(one)));
+        if (version.Bytes is null || !isErased)
+        {
+            return version;
+        }
+
+        return IncludesErased
+            ? version with
+            {
+                IsErased = true,
+            }
+            : version with
+            {
+                IsErased = true,
+                Bytes = null,
+                Checksum = null,
+            };
+
+        bool IsInBackup(ErasureEntry entry) =>
+            _erasures.TryGetValue(entry.Name, out var first) && first <= version.Time;
+    }
+
     // Each version with the first restore point that has it.
-    private List<Version> VersionsOf(StateId id)
+    private List<Version> VersionsOf(StateId id, ErasureEntry[] erasures)
     {
         var restorePoints = _found
             .Where(one => one.Id.Provider == id.Provider && one.Id.Key.AsSpan().SequenceEqual(id.Key))
@@ -184,18 +238,24 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
                 (one.Mark, one.Time)
             );
         var versions = new List<Version>();
-        foreach (var restorePoint in restorePoints.OrderBy(one => one.Time))
+        foreach (var restorePoint in restorePoints.OrderBy(one => one.Time).Select(one => Mark(one, erasures)))
         {
-            versions.AddRange(restorePoint.Checksum == versions.LastOrDefault()?.Checksum ? [] : [restorePoint]);
+            var last = versions.LastOrDefault();
+            if (restorePoint.Checksum != last?.Checksum || restorePoint.IsErased != (last?.IsErased ?? false))
+            {
+                versions.Add(restorePoint);
+            }
         }
 
         versions.Reverse();
         return versions;
     }
 
-    /// <summary>The state at a restore point. Without a length and a checksum, it did not exist.</summary>
+    /// <summary>The state at a restore point. Without a length and a checksum, it did not exist, or is erased.</summary>
     private sealed record Version(string Mark, DateTimeOffset Time, Guid Cluster, int? Bytes, string? Checksum)
     {
+        public bool IsErased { get; init; }
+
         public Version With(RaftStateRecord record) =>
             record.IsDeleted
                 ? this

@@ -26,6 +26,10 @@ internal sealed record StateValueView(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Ambiguity { get; init; }
 
+    /// <summary>Says that the grain may have been erased since the backup.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? ErasureWarning { get; init; }
+
     /// <summary>In an export: the number of an event-sourced state's events.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public int? Version { get; init; }

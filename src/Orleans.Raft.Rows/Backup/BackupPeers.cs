@@ -175,7 +175,7 @@ internal sealed class BackupPeers(BackupContext silo)
             Kind.Delete => await DeleteHereAsync(request.Backup, limit.Token),
             Kind.Names => AnswerOf(
                 (await silo.RequireSink().ListAsync(limit.Token)).Where(name =>
-                    IncrementName.BaseOf(name) == request.Backup
+                    IncrementName.BaseOf(name) == request.Backup || ErasureFolder.IsName(name)
                 )
             ),
             Kind.At => await FindHereAsync(request, limit.Token),
@@ -378,7 +378,7 @@ internal sealed class BackupPeers(BackupContext silo)
 
     private sealed record SearchAnswer(List<RestorePointSearchResult> Traces);
 
-    /// <summary>Another silo's sink, for reading one full backup and its increments.</summary>
+    /// <summary>Another silo's sink, for reading one full backup, its increments, and the list of erasures.</summary>
     internal sealed class PeerSink(BackupPeers peers, string other, string full) : IRaftBackupSink
     {
         public async Task<Stream?> OpenReadAsync(string backup, string file, CancellationToken cancellationToken)

@@ -135,12 +135,26 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
         IReadOnlyCollection<string>? skip,
         IProgress<RaftBackupProgress>? progress,
         CancellationToken cancellationToken
+    ) => RestoreAsync(name, sink, skip, includeErased: false, progress, cancellationToken);
+
+    /// <summary>The same, which may also bring back what was erased since the backup.</summary>
+    public Task<RaftBackup> RestoreAsync(
+        string name,
+        IRaftBackupSink? sink,
+        IReadOnlyCollection<string>? skip,
+        bool includeErased,
+        IProgress<RaftBackupProgress>? progress,
+        CancellationToken cancellationToken
     ) =>
         RunAsync(
             async token =>
             {
-                var source = new ReadAheadSink(sink ?? await Peers.FindAsync(name, id: null, token));
-                var backup = await new RestoreRun(silo, Peers, source, progress).RunAsync(name, skip ?? [], token);
+                var source = sink ?? await Peers.FindAsync(name, id: null, token);
+                var run = new RestoreRun(silo, Peers, new ReadAheadSink(source), progress)
+                {
+                    ErasureSource = includeErased ? null : source,
+                };
+                var backup = await run.RunAsync(name, skip ?? [], token);
                 BackupEvents.LogRestored(silo.Logger, name, backup.Time);
                 return backup;
             },

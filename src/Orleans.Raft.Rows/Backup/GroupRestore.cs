@@ -12,7 +12,8 @@ internal sealed class GroupRestore(
     BackupContext silo,
     BackupPeers peers,
     IRaftBackupSink sink,
-    IProgress<RaftBackupProgress>? progress
+    IProgress<RaftBackupProgress>? progress,
+    RestoreRun whole
 )
 {
     private readonly Guid _run = Platform.Current.NewGuid();
@@ -104,33 +105,21 @@ internal sealed class GroupRestore(
             }
 
             // The samples of the state classes are only checked, because those of the running cluster are newer.
-            var whole = new RestoreRun(silo, peers, sink, progress);
             await whole.RequireLevelAsync(backup, cancellationToken);
             await whole.VerifyAsync(chain, backup, cancellationToken);
+            var erasures = await whole.FindErasuresAsync(chain, groups, cancellationToken);
             var restored = new List<RaftBackupPart>();
             foreach (var (part, family, isLost) in parts)
             {
-                var count = 0L;
-                await family.BeforeGroupRestoreAsync(cancellationToken);
-                await family.RestoreAsync(
-                    whole.Read(chain, part, cancellationToken).Where(isLost),
-                    OnWritten,
-                    ApproveAsync,
-                    cancellationToken
-                );
-                restored.Add(part with { Records = count });
-
-                Task OnWritten(long written)
-                {
-                    count = written;
-                    progress?.Report(new(written, 0, $"Restoring the lost {part.Kind} of '{part.Name}'."));
-                    return Task.CompletedTask;
-                }
+                var records = whole.ReadUnerased(chain, part, cancellationToken).Where(isLost);
+                restored.Add(await WriteAsync(part, family, records, ApproveAsync, cancellationToken));
             }
 
+            await (erasures?.BeforeOpeningAsync(cancellationToken) ?? Task.CompletedTask);
             await OpenAsync(silo, peers, begun, groups, cancellationToken);
             parts.ForEach(static one => one.Family.OnRestored());
-            return backup with { Parts = restored };
+            backup = backup with { Parts = restored };
+            return erasures is null ? backup : await erasures.AfterOpeningAsync(backup, cancellationToken);
         }
         finally
         {
@@ -139,6 +128,27 @@ internal sealed class GroupRestore(
 
         async Task ApproveAsync(string? replaced) =>
             RequireEmptied(await silo.Features.ReadCatalogAsync(cancellationToken), begun, groups);
+    }
+
+    private async Task<RaftBackupPart> WriteAsync(
+        RaftBackupPart part,
+        IBackupFamily family,
+        IAsyncEnumerable<RaftStateRecord> records,
+        Func<string?, Task> approve,
+        CancellationToken cancellationToken
+    )
+    {
+        var count = 0L;
+        await family.BeforeGroupRestoreAsync(cancellationToken);
+        await family.RestoreAsync(records, OnWritten, approve, cancellationToken);
+        return part with { Records = count };
+
+        Task OnWritten(long written)
+        {
+            count = written;
+            progress?.Report(new(written, 0, $"Restoring the lost {part.Kind} of '{part.Name}'."));
+            return Task.CompletedTask;
+        }
     }
 
     private static void RequireEmptied(Catalog catalog, Catalog begun, RaftGroupId[] groups)

@@ -45,6 +45,7 @@ public interface IRaftBackups
     /// reminder fires. If the restore is interrupted, that continues until the call is repeated on any silo. That
     /// call verifies the backup again, and writes only the rest.
     /// If a recovery has left groups without their data, this restores only those, while the others stay in use.
+    /// The erasures that came after the backup are repeated before grains are admitted.
     /// </summary>
     /// <param name="name">The backup's name.</param>
     /// <param name="sink">Where it is; null to look in the sinks of all running silos.</param>

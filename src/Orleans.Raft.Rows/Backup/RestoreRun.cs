@@ -23,6 +23,12 @@ internal sealed class RestoreRun(
 
     private readonly Guid _run = Platform.Current.NewGuid();
 
+    // Null until the backup is verified, and if erased grains are included.
+    private IRepeatedErasures? _erasures;
+
+    /// <summary>The backup's place, which may have a list of erasures; null if erased grains are restored too.</summary>
+    public IRaftBackupSink? ErasureSource { get; init; }
+
     /// <summary>Admits grains again when a restore has ended without writing anything, and has left its status.</summary>
     public static Task WatchAsync(BackupContext silo, BackupPeers peers, CancellationToken stopping) =>
         RoundLoop.RunAsync(
@@ -64,7 +70,12 @@ internal sealed class RestoreRun(
         var emptied = EmptiedGroups.Of(begun);
         if (emptied is not [] && silo.MetadataStore.WhyClosed is null)
         {
-            return await new GroupRestore(silo, peers, sink, progress).RunAsync(name, skip, begun, cancellationToken);
+            return await new GroupRestore(silo, peers, sink, progress, this).RunAsync(
+                name,
+                skip,
+                begun,
+                cancellationToken
+            );
         }
 
         var chain = await BackupChain.ReadAsync(sink, name, silo.Keys, progress, cancellationToken);
@@ -76,10 +87,12 @@ internal sealed class RestoreRun(
         try
         {
             var metadata = await VerifyAsync(chain, backup, cancellationToken);
+            await FindErasuresAsync(chain, groups: null, cancellationToken);
             await CloseAsync(former, backup, cancellationToken);
             await Task.WhenAll(metadata.Select(static store => store()));
             await DeactivateGrainsAsync(cancellationToken);
             var restored = await WriteAsync(chain, backup, cancellationToken);
+            await (_erasures?.BeforeOpeningAsync(cancellationToken) ?? Task.CompletedTask);
             await DeactivateGrainsAsync(cancellationToken);
             emptied = Array.FindAll(emptied, group => backup.Parts.Any(part => part.Name == group.Name));
             await (
@@ -88,7 +101,7 @@ internal sealed class RestoreRun(
                     : GroupRestore.OpenAsync(silo, peers, begun, emptied, cancellationToken)
             );
             await OpenAsync(chain, cancellationToken);
-            return restored;
+            return _erasures is null ? restored : await _erasures.AfterOpeningAsync(restored, cancellationToken);
         }
         finally
         {
@@ -204,7 +217,40 @@ internal sealed class RestoreRun(
         return stores;
     }
 
-    public IAsyncEnumerable<RaftStateRecord> Read(
+    public async Task<IRepeatedErasures?> FindErasuresAsync(
+        BackupChain chain,
+        RaftGroupId[]? groups,
+        CancellationToken cancellationToken
+    )
+    {
+        if (ErasureSource is not null && silo.Services.GetService<IErasureFinder>() is { } finder)
+        {
+            _erasures = await finder.FindAsync(
+                chain.Whole,
+                ErasureSource,
+                groups,
+                part => Read(chain, part, cancellationToken),
+                cancellationToken
+            );
+        }
+
+        return _erasures;
+    }
+
+    /// <summary>The records of a part that are to be written.</summary>
+    public IAsyncEnumerable<RaftStateRecord> ReadUnerased(
+        BackupChain chain,
+        RaftBackupPart part,
+        CancellationToken cancellationToken
+    )
+    {
+        var records = Read(chain, part, cancellationToken);
+        return _erasures is { Fingerprint: not null } erasures
+            ? records.Select(record => erasures.Filter(part, record)).OfType<RaftStateRecord>()
+            : records;
+    }
+
+    private IAsyncEnumerable<RaftStateRecord> Read(
         BackupChain chain,
         RaftBackupPart part,
         CancellationToken cancellationToken
@@ -285,11 +331,20 @@ internal sealed class RestoreRun(
     private async Task CloseAsync(RestoreStatus? former, RaftBackup backup, CancellationToken cancellationToken)
     {
         var stage = former?.Stage is RestoreStage.Writing ? RestoreStage.Writing : RestoreStage.Closing;
+        if (stage is RestoreStage.Writing && former!.Erasures != _erasures?.Fingerprint)
+        {
+            throw Refused(
+                "The interrupted restore has left out other erased grains than this one would. Run it from the same "
+                    + "place and with the same --include-erased, or start the silos with empty data directories."
+            );
+        }
+
         var before = former?.Stage is RestoreStage.Complete ? former : former?.Before;
         var files = string.Join(' ', FilesOf(backup));
         var own = new RestoreStatus(backup.Id, backup.Name, silo.Name, _run, stage, files, before)
         {
             Checkpoint = stage is RestoreStage.Writing ? former!.Checkpoint : null,
+            Erasures = _erasures?.Fingerprint,
         };
         try
         {
@@ -343,7 +398,7 @@ internal sealed class RestoreRun(
         }
 
         return await new RestoreWriter(silo, _run, backup, progress).WriteAsync(
-            part => Read(chain, part, cancellationToken),
+            part => ReadUnerased(chain, part, cancellationToken),
             cancellationToken
         );
     }

@@ -23,6 +23,10 @@ internal sealed record RestoreStatus(
     /// <summary>Where a later run continues; null at the first record.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public RestoreCheckpoint? Checkpoint { get; init; }
+
+    /// <summary>Identifies the erasures whose grains it leaves out; null if there are none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Erasures { get; init; }
 }
 
 /// <summary>How far a restore has come (docs/safety/backups.md#resumed-restores).</summary>

@@ -74,8 +74,14 @@ internal sealed class EventEraser(StreamQueues provider, Serializer serializer)
         foreach (var queue in await provider.FindAsync(cancellationToken))
         {
             var keys = queue.Keys;
-            var index = new KeyRange(keys.Index(stream.FullKey.Span, 0), keys.Index(stream.FullKey.Span, long.MaxValue));
-            if (await queue.ReadRowsAsync(index, cancellationToken).Take(1).ToArrayAsync(cancellationToken) is not [var first])
+            var index = new KeyRange(
+                keys.Index(stream.FullKey.Span, 0),
+                keys.Index(stream.FullKey.Span, long.MaxValue)
+            );
+            if (
+                await queue.ReadRowsAsync(index, cancellationToken).Take(1).ToArrayAsync(cancellationToken)
+                is not [var first]
+            )
             {
                 continue;
             }

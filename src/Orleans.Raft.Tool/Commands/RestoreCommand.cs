@@ -13,13 +13,27 @@ internal sealed class RestoreCommand : IRemoteCommand
         Description = "A family that is not to be restored, such as a provider or orleans-reminders. May be repeated.",
     };
 
+    private readonly Option<bool> _includeErased = RemoteCommands.Flag(
+        "--include-erased",
+        "Also restore what was erased after the backup."
+    );
+
     public int Order => 61;
 
     public Command Create(RemoteCommands commands) =>
         commands.Make(
             "restore",
             "Restores a backup, or a point in time, into an empty cluster, or into the groups that have lost their data.",
-            [_backup.Name, .. _backup.Time.All, _backup.From, _backup.Id, _skip, commands.Yes, commands.NoWait],
+            [
+                _backup.Name,
+                .. _backup.Time.All,
+                _backup.From,
+                _backup.Id,
+                _skip,
+                _includeErased,
+                commands.Yes,
+                commands.NoWait,
+            ],
             session => RestoreAsync(session, commands)
         );
 
@@ -45,12 +59,18 @@ internal sealed class RestoreCommand : IRemoteCommand
             : sink is null ? await RestorePointResolver.AskAsync(session, ("name", name))
             : await LocalBackupWork.RunAsync(() => sink.GetCompleteAsync(name, session.Interrupted));
         var skip = session.Get(_skip) ?? [];
-        await session.ConfirmAsync([.. EffectsOf(backup, increment, cluster, skip)]);
+        var includeErased = session.Get(_includeErased);
+        var erasures = includeErased
+            ? "Grains that were erased after the backup are restored too."
+            : "Erasures that came after the backup are repeated.";
+        await session.ConfirmAsync([.. EffectsOf(backup, increment, cluster, skip), erasures]);
         var starting = session.Client.PostAsync(
             $"{chosen.Route}/restore",
             ("id", increment?.Id.ToString() ?? backup.Text("id")),
             ("skip", string.Join(',', skip)),
-            ("transfer", sink is null ? null : "true")
+            ("includeErased", includeErased ? "true" : null),
+            ("transfer", sink is null ? null : "true"),
+            ("listsErasures", "true")
         );
         return sink is null
             ? await session.RunJobAsync(starting)

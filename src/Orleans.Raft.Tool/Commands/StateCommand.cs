@@ -39,6 +39,10 @@ internal sealed class StateCommand : IRemoteCommand
         $"Skip the backups whose last restore point is before {RestorePointTime.Forms}."
     );
     private readonly Option<string> _backupId = Text("--backup-id", "The backup's id, if several have the same name.");
+    private readonly Option<bool> _includeErased = Flag(
+        "--include-erased",
+        "Also take the versions that an erasure has deleted since their backup."
+    );
     private readonly Option<string> _file = Text("--file", "The file with the JSON. Default: standard input.");
     private readonly Option<string> _to = Text("--to", "A new file that only you can read. Default: standard output.");
     private readonly Option<string> _etag = Text(
@@ -81,11 +85,16 @@ internal sealed class StateCommand : IRemoteCommand
         {
             commands.Make("types", "Lists the grain types that have states.", [_provider], TypesAsync),
             commands.Make("list", "Lists states.", [.. many, _limit], ListAsync),
-            commands.Make("get", "Prints a state as JSON.", [.. one, _from, .. _time.All, _backupId], GetAsync),
+            commands.Make(
+                "get",
+                "Prints a state as JSON.",
+                [.. one, _from, .. _time.All, _backupId, _includeErased],
+                GetAsync
+            ),
             commands.Make(
                 "history",
                 "Lists the versions of a state in the silos' backups.",
-                [.. one, _since],
+                [.. one, _since, _includeErased],
                 HistoryAsync
             ),
             commands.Make("export", "Prints states with their values, as JSON Lines.", [.. many, _to], ExportAsync),
@@ -97,7 +106,7 @@ internal sealed class StateCommand : IRemoteCommand
             commands.Make(
                 "restore",
                 "Puts one state back as a backup has it, or as it was at a time.",
-                [.. one, _from, .. _time.All, _backupId, commands.Yes],
+                [.. one, _from, .. _time.All, _backupId, _includeErased, commands.Yes],
                 RestoreAsync
             ),
             commands.Make(
@@ -133,11 +142,22 @@ internal sealed class StateCommand : IRemoteCommand
             ? $"{NameOf(state)} ({state["bytes"]} bytes in the backup)"
             : $"{NameOf(state)} ({state["bytes"]} bytes in {state["group"]}, ETag {state["etag"]})";
 
+    private static object SizeOf(JsonNode version)
+    {
+        var bytes = version.Number("bytes");
+        if (version.Is("isErased"))
+        {
+            return bytes is null ? "erased" : $"{bytes}, erased";
+        }
+
+        return bytes is null ? "deleted" : NumericText.Of(bytes);
+    }
+
     private static JsonNode Warn(Session session, JsonNode found)
     {
-        if (found["ambiguity"] is { } ambiguity)
+        foreach (var warning in new[] { found["ambiguity"], found["erasureWarning"] }.OfType<JsonNode>())
         {
-            session.Note($"{ambiguity}");
+            session.Note($"{warning}");
         }
 
         return found;
@@ -254,6 +274,9 @@ internal sealed class StateCommand : IRemoteCommand
         ];
     }
 
+    private (string, string?) IncludeErased(Session session) =>
+        ("includeErased", session.Get(_includeErased) ? "true" : null);
+
     // Before a change, the silo refuses a key that has two readings.
     private async Task<JsonNode> FindAsync(Session session, string? before = null) =>
         Warn(session, await session.Client.GetAsync("state", [.. Choice(session), ("before", before)]));
@@ -290,7 +313,14 @@ internal sealed class StateCommand : IRemoteCommand
         var backup = await ChooseBackupAsync(session);
         var job = await session.Client.PostAsync(
             $"{backup.Route}/state",
-            [.. state, ("before", before), ("id", backup.Id), ("transfer", backup.Sink is null ? null : "true")]
+            [
+                .. state,
+                ("before", before),
+                ("id", backup.Id),
+                ("transfer", backup.Sink is null ? null : "true"),
+                ("listsErasures", "true"),
+                IncludeErased(session),
+            ]
         );
         await (
             backup.Sink is { } sink
@@ -312,7 +342,10 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<int> HistoryAsync(Session session)
     {
-        var job = await session.Client.PostAsync("state/history", [.. Choice(session), ("since", session.Get(_since))]);
+        var job = await session.Client.PostAsync(
+            "state/history",
+            [.. Choice(session), ("since", session.Get(_since)), IncludeErased(session)]
+        );
         await new JobMonitor(session, job) { IsStep = true }.RunAsync(showResult: null);
         return session.Show(await session.Client.PostAsync($"jobs/{job.Text("id")}/state"), found =>
         {
@@ -322,7 +355,7 @@ internal sealed class StateCommand : IRemoteCommand
                 found.Items("versions"),
                 "No backup has it.",
                 ("as of", version => RestorePointTime.Show((DateTimeOffset)version["time"]!)),
-                ("bytes", version => version.Number("bytes") is { } bytes ? NumericText.Of(bytes) : "deleted"),
+                ("bytes", SizeOf),
                 ("checksum", version => version.Text("checksum", "-")),
                 ("cluster", version => Lineage.Show((Guid)version["cluster"]!)),
                 ("restore point", version => version.Text("mark"))

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using Orleans.Raft.Storage.Backup;
 
@@ -5,8 +6,8 @@ namespace Orleans.Raft.Tool;
 
 /// <summary>
 /// Lets a job on a silo write a backup with its chain into a <see cref="BackupPlace"/>, or read one from it. The silo says
-/// which file is next. Whatever it says, this class reads only the chain that was named, and writes only through a
-/// <see cref="FolderWriter"/>.
+/// which file is next. Whatever it says, this class reads only the chain that was named and the list of
+/// erasures, and writes only through a <see cref="FolderWriter"/>.
 /// </summary>
 internal sealed class FileTransfer
 {
@@ -39,8 +40,12 @@ internal sealed class FileTransfer
 
     /// <summary>For a job that reads a backup, or an increment and what it builds on.</summary>
     public static FileTransfer Upload(Session session, IRaftBackupSink sink, string name, bool isStep = false) =>
-        new(session, new ReadAheadSink(sink), writer: null, (backup, _) =>
-            backup == name || IncrementName.BaseOf(backup) == IncrementName.Parse(name)?.Base ? true : null
+        new(session, new ReadAheadSink(sink), writer: null, (backup, file) =>
+            backup == name
+            || IncrementName.BaseOf(backup) == IncrementName.Parse(name)?.Base
+            || (ErasureFolder.IsName(backup) && file == ErasureFolder.File)
+                ? true
+                : null
         )
         {
             IsStep = isStep,
@@ -184,6 +189,14 @@ internal sealed class FileTransfer
     {
         switch (action)
         {
+            case "read" when _writer is null && (backup, file) == ErasureFolder.Names:
+                var names = (await _sink.ListAsync(stopping)).Where(ErasureFolder.IsName);
+                using (var content = new MemoryStream(JsonSerializer.SerializeToUtf8Bytes(names)))
+                {
+                    using var sent = await _session.Client.TransferAsync(route, content, stopping);
+                }
+
+                break;
             case "read" when _offers(backup, file) is { } isOffered:
                 await using (var content = isOffered ? await _sink.OpenReadAsync(backup, file, stopping) : null)
                 {

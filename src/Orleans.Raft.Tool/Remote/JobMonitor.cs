@@ -24,6 +24,9 @@ internal sealed class JobMonitor(Session session, JsonNode first)
     /// <summary>True for a job that is only a step of its command, and so is not printed as the result.</summary>
     public bool IsStep { get; init; }
 
+    /// <summary>The job's result, once it has ended.</summary>
+    public JsonNode? Result { get; private set; }
+
     /// <summary>A step's message, with the time that it will still take if that is known.</summary>
     public static string Describe(string message, TimeSpan? left) =>
         left > TimeSpan.Zero ? $"{message} About {RestorePointTime.Show(left.Value)} left." : message;
@@ -44,6 +47,7 @@ internal sealed class JobMonitor(Session session, JsonNode first)
         }
 
         var state = job.Text("state");
+        Result = job["result"];
         if (!IsStep)
         {
             session.Show(job, _ =>

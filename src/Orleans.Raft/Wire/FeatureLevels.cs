@@ -72,6 +72,9 @@ internal static class FeatureLevels
     /// <summary>A transaction checks the states that it has only read, and does not write them.</summary>
     public const int CheckedReads = 18;
 
+    /// <summary>An erasure may be limited to some grain types.</summary>
+    public const int ErasedTypes = 18;
+
     /// <summary>The highest that these binaries know: that of release 0.8.0.</summary>
     public const int Known = 18;
 
@@ -88,7 +91,7 @@ internal static class FeatureLevels
 
     /// <summary>The features that wait for <see cref="Known"/>.</summary>
     public const string AboveFloor =
-        "the refusal of imports that have missed an erasure, and transactions that read without writing";
+        "erasures by grain type, the refusal of imports that have missed an erasure, and transactions that read without writing";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

@@ -138,13 +138,23 @@ public sealed partial class ConsoleTests
         await ConfirmAsync("1 state of basket");
         await scene.ExpectAsync("state list basket", 0, "No state matches");
 
+        // A grain without a state has no page to begin from.
+        await OpenAsync(browser, "erasures", "has deleted 2 states of basket");
+        await browser.PressAsync("main button.risky", Enter);
+        await browser.TypeAsync("dialog input[name=type]", "basket");
+        await browser.TypeAsync("dialog input[name=programKey]", "tenant-7/alice" + Enter);
+        await WaitAsync(browser, "dialog[open]", "It finds nothing of the grain basket/tenant-7/alice");
+        await browser.PressAsync("dialog[open] button[type=button]", Enter);
+        await UntilDialogClosedAsync(browser);
+
         async Task ConfirmAsync(string found)
         {
             await WaitAsync(browser, "dialog[open]", $"It finds {found}");
             Assert.Equal(0, await CountAsync(browser, "dialog button.danger:enabled"));
             await browser.TypeAsync("dialog[open] input", "erase" + Enter);
             await UntilDialogClosedAsync(browser);
-            await OpenAsync(browser, "jobs", $"has deleted {found}");
+            await WaitAsync(browser, "main", $"has deleted {found}");
+            await WaitAsync(browser, "h1", "Receipt");
         }
     }
 

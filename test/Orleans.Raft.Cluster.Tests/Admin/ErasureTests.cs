@@ -74,6 +74,7 @@ public sealed class ErasureTests : IDisposable
         await File.WriteAllTextAsync(Path.Combine(Path.GetDirectoryName(manifest)!, "LOG.old.1"), _secret);
         const string Erase = "erase --prefix tenant-7/ --stream events/mail/alice";
         await scene.ExpectAsync($"{Erase} --dry-run", 0, "1 reminder of basket, 2 states of basket");
+        await scene.ExpectAsync($"{Erase} --stream events/mail/none --dry-run", 0, "events/mail/none has no events");
         await scene.ExpectAsync(Erase, 1, "Not confirmed", input: "no\n");
         await scene.Silos.StopAsync(2);
         var reports = new Reports();
@@ -90,6 +91,12 @@ public sealed class ErasureTests : IDisposable
             static all => all.Contains("The silo s3 does not answer", StringComparison.Ordinal)
         );
         var joining = scene.ExpectAsync($"{Erase} --yes", 0, "Earlier backups have it until you delete them");
+        await scene.ExpectAsync("erase list", 0, "running");
+        var job = await Until.AsyncTrue(
+            async () => (await scene.ExpectAsync("job list --json")).Json.Items("jobs")[0],
+            static newest => newest.Text("kind") == "erase" && newest["result"] is not null
+        );
+        await scene.ExpectAsync($"job cancel {job["id"]}", 1, "An erasure can't be canceled");
         await scene.Silos.StartAsync(2);
         var receipt = await erasing.WaitAsync(TimeSpan.FromSeconds(90));
         await joining;
@@ -101,6 +108,7 @@ public sealed class ErasureTests : IDisposable
         Assert.Contains(receipt.Backups, static one => one.Place.StartsWith("before", StringComparison.Ordinal));
         Assert.All([0, 1, 2], silo => Assert.Empty(FilesWith(_secret, scene.DirectoryOf(silo))));
         Assert.All([0, 1, 2], silo => Assert.NotEmpty(FilesWith(_other, scene.DirectoryOf(silo))));
+        Assert.All([0, 1, 2], silo => Assert.Single(Directory.GetDirectories(PlaceOf($"s{silo}"), "erasure-*")));
         Assert.Equal(0, await basket.CountAsync());
         var changes = LinesOf(await scene.ExpectAsync($"state changes --cursor {cursor} --url {scene.Url(2)}"));
         Assert.Equal(
@@ -111,6 +119,89 @@ public sealed class ErasureTests : IDisposable
         await scene.ExpectAsync("backup create --name after");
         await scene.ExpectAsync("state get basket tenant-7/alice --from after", 1);
         await scene.ExpectAsync("state get basket tenant-70/eve --from after", 0, _other);
+    }
+
+    [Fact]
+    public async Task The_receipt_outlasts_its_cluster_and_no_restore_brings_back_what_was_not_kept()
+    {
+        string id;
+        await using (var scene = await StartAsync(place: "shared"))
+        {
+            await scene.Grains.GetGrain<ITillGrain>(0x42).SetAsync(5);
+            foreach (var key in (string[])["4", "4/alice", "eve"])
+            {
+                await scene.Grains.GetGrain<IBasketGrain>(key).AddAsync(_secret);
+            }
+
+            await scene.ExpectAsync("backup create --name before");
+            await scene.ExpectAsync($"backup download before --to {PlaceOf("copy")}");
+            await scene.ExpectAsync(
+                "erase --prefix 4/ --dry-run",
+                0,
+                "are basket/4/alice. It does not erase basket/4,"
+            );
+            await scene.ExpectAsync("erase --prefix 4 --only-type till --dry-run", 0, "It finds 1 state of till.");
+            await scene.ExpectAsync(
+                "erase --prefix 4 --keep-type TillGrain --yes",
+                1,
+                "Did you mean the grain type 'till'"
+            );
+            var none = await scene.ExpectAsync("erase basket nobody --yes", 5, "It finds nothing");
+            Assert.StartsWith("Nothing was found", none.Output, StringComparison.Ordinal);
+            var done = await scene.ExpectAsync("erase --prefix 4 --keep-type till --note T-1 --yes --json");
+            id = done.Json["result"]!.Text("id");
+
+            await scene.Silos.StopAsync(0);
+            await scene.StartAsync(0);
+            await scene.ExpectAsync("erase list", 0, "has deleted 2 states of basket.");
+            await scene.ExpectAsync($"erase list --id {id}", 0, $"before in {PlaceOf("shared")}");
+            await scene.ExpectAsync("state history basket 4/alice", 0, "erased");
+            await scene.ExpectAsync("state get basket 4/alice --from before", 1, "was erased at");
+            await scene.ExpectAsync(
+                $"state restore basket 4/alice --from {PlaceOf("copy")}/before --yes",
+                1,
+                "was erased"
+            );
+            await scene.ExpectAsync("state get basket 4/alice --from before --include-erased", 0, _secret);
+            await scene.ExpectAsync("state restore till --program-key 66 --from before --yes");
+        }
+
+        await using (var scene = await StartAsync(place: null))
+        {
+            var file = Directory.GetFiles(PlaceOf("shared"), "erasure.json", SearchOption.AllDirectories)[0];
+            var intact = await File.ReadAllTextAsync(file);
+            await File.WriteAllTextAsync(file, intact.Replace("salt", "sale", StringComparison.Ordinal));
+            var restore = $"restore before --from {PlaceOf("shared")} --yes";
+            await scene.ExpectAsync(restore, 1, "is damaged, so it is not known which grains were erased");
+            await File.WriteAllTextAsync(file, intact);
+
+            await scene.ExpectAsync(restore, 0, "It has repeated 2 erasures");
+            Assert.Equal(["42", "eve"], await KeysAsync(scene));
+            await scene.ExpectAsync($"erase list --id {id}", 0, "T-1");
+        }
+
+        foreach (
+            var (source, text) in new[] { ("copy", "It could not be checked"), ("shared --include-erased", "too") }
+        )
+        {
+            await using var scene = await StartAsync(place: null);
+            await scene.ExpectAsync($"restore before --yes --from {PlaceOf(source)}", 0, text);
+            Assert.Equal(["4", "4/alice", "42", "eve"], await KeysAsync(scene));
+        }
+
+        static async Task<IEnumerable<string>> KeysAsync(AdminScene scene) =>
+            LinesOf(await scene.ExpectAsync("state export"))
+                .Select(static one => one.Text("key"))
+                .Order(StringComparer.Ordinal);
+
+        async Task<AdminScene> StartAsync(string? place)
+        {
+            var scene = new AdminScene(silos: 1, founders: 1, groups: 2, (orleans, _) =>
+                orleans.ConfigureRaftBackups(options => options.Directory = place is null ? null : PlaceOf(place))
+            );
+            await scene.StartAsync(0);
+            return scene;
+        }
     }
 
     [Fact]
@@ -176,6 +267,8 @@ public sealed class ErasureTests : IDisposable
             return parts.Exists(part => bytes.GetBuffer().AsSpan().IndexOf(part) >= 0);
         }
     }
+
+    private string PlaceOf(string name) => Path.Combine(_directory.Path, name);
 
     private sealed class Reports : ConcurrentQueue<string>, IProgress<string>
     {

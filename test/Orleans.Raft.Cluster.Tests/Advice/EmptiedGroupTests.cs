@@ -31,7 +31,11 @@ public sealed class EmptiedGroupTests
         await scene.StartAsync(0, 1, 2);
         var person = new Operator(scene.Url(0));
         await Task.WhenAll(Keys.SelectMany(key => (Task[])[SetAsync("kept", key, 1), SetAsync("spare", key, 1)]));
-        await scene.ExpectAsync("backup create");
+        await Task.WhenAll(
+            Keys.Select(key => Storage("kept").WriteStateAsync("count", GoneOf(key), new GrainState<int>(1)))
+        );
+        await scene.ExpectAsync("backup create --name nightly");
+        await scene.ExpectAsync("erase --prefix gone/ --yes");
         await Task.WhenAll(Keys.Select(key => SetAsync("kept", key, 2)));
 
         await scene.Silos.StopAsync(2);
@@ -57,11 +61,12 @@ public sealed class EmptiedGroupTests
         );
         Assert.Contains("orleans-raft restore", write.Message, StringComparison.Ordinal);
 
-        var backup = Path.GetFileName(Directory.GetDirectories(backups.Path).Single());
-        var restore = Operator.CommandIn(emptied, "restore", ("BACKUP", backup));
+        var restore = Operator.CommandIn(emptied, "restore", ("BACKUP", "nightly"));
         await person.ExpectAsync($"{restore} --skip spare", 0, $"{lost.Length} states");
         var counts = await Task.WhenAll(Keys.Select(key => GetAsync("kept", key)));
         Safety.Check(() => Assert.Equal(Keys.Select(key => lost.Contains(key) ? 1 : 2), counts));
+        var erased = await scene.ExpectAsync("state list --prefix gone/ --provider kept --json");
+        Safety.Check(() => Assert.Empty(erased.Json.Items("states")));
 
         await person.FollowAsync(await person.FindAsync("group-emptied", "1 group "), "group recover");
         await person.AwaitAsync(static status => status.Text("verdict") != "unavailable");
@@ -71,6 +76,8 @@ public sealed class EmptiedGroupTests
         static void Single(RaftGrainStorageOptions options) => (options.Groups, options.ReplicationFactor) = (3, 1);
 
         static GrainId IdOf(int key) => GrainId.Create("visits", $"{key}");
+
+        static GrainId GoneOf(int key) => GrainId.Create("visits", $"gone/{key}");
 
         IGrainStorage Storage(string name) => scene.Silos[0].GetRequiredKeyedService<IGrainStorage>(name);
 

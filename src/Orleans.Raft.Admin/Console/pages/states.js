@@ -1,6 +1,7 @@
 import { h } from '../dom.js';
 import { get, post, postBytes } from '../api.js';
 import { bytes, date, markTime, number, programKey, storedKey, visible } from '../format.js';
+import { erase, forms } from './erasures.js';
 import { action, card, confirm, cursorPager, empty, facts, followJob, groupLink, heading, href, search, select, table } from '../parts.js';
 
 // A search of backups is a job, which hands out what it has found once.
@@ -57,6 +58,7 @@ function restoreVersion(view, { id }, { mark, time }) {
       title: 'Restore this version?',
       text: [
         found.note ?? preview(JSON.stringify(found.value)),
+        found.erasureWarning,
         `${plan.exists ? 'The present state is overwritten' : 'The state is created'} with these ${bytes(found.state.bytes)}. If the grain is active, it is deactivated, so that it reads them.`,
       ],
       phrase: 'restore',
@@ -68,13 +70,18 @@ function restoreVersion(view, { id }, { mark, time }) {
   });
 }
 
+function sizeOf(version) {
+  if (version.isErased) return 'Erased';
+  return version.checksum ? bytes(version.bytes) : 'Deleted';
+}
+
 const renderHistory = ({ state, versions, hasMore, unread, searched }, view) => [
   heading(h('span.key', visible(state.key)), `The versions of “${visible(state.name)}” in the backups as of ${date(searched)}, each with the first restore point that has it.`,
     action(view, 'Search again…', () => findHistory(view, state))),
   h('div', unread.map(problem => h('p.notice.warn', `Versions may be missing. ${problem}`))),
   card(null, table(versions, version => version.mark, [
     { title: 'As of', cell: version => markTime(version.time) },
-    { title: 'Size', cell: version => version.checksum ? bytes(version.bytes) : 'Deleted', isNumber: true },
+    { title: 'Size', cell: sizeOf, isNumber: true },
     { title: 'Restore point', cell: version => h('div.key', version.mark), isMinor: true },
     { title: 'Actions', cell: version => h('div.actions', version.checksum && action(view, 'Restore…', () => restoreVersion(view, state, version), 'risky')) },
   ])),
@@ -96,7 +103,7 @@ async function load({ parameters: { id, history: shown, type, prefix, programKey
 const renderList = ({ types, states, next }, view) => [
   heading('States', 'The stored states of grains. Reading one here does not activate its grain.', h('button', { type: 'button', onclick: view.refresh }, 'Refresh'),
     action(view, 'Find in backups…', () => findHistory(view)),
-    action(view, 'Erase…', () => erase(view), 'risky')),
+    action(view, 'Erase…', () => erase(view, forms.prefix), 'risky')),
   card(null, [
     h('div.filters',
       select('Grain type', view.parameters.type, [['', 'All types'], ...[...new Set(types.map(kind => kind.type))].map(type => [type, visible(type)])],
@@ -128,35 +135,6 @@ const clear = (view, state) => confirm(view, {
   then: () => view.go({ id: null, type: state.type }),
 });
 
-// The first step only counts, and the second asks with these counts.
-function erase(view, state) {
-  let choice, plan;
-  confirm(view, {
-    title: state ? 'Erase this grain?' : 'Erase the grains with a key prefix?',
-    text: 'The next step shows what would be deleted, and asks before it erases.',
-    fields: [
-      ...state ? [] : [{ name: 'prefix', label: 'Key starts with', placeholder: 'tenant-7/' }],
-      { name: 'streams', label: 'A stream to erase too (optional)', placeholder: 'PROVIDER/NAMESPACE/KEY' },
-    ],
-    verb: 'Search',
-    onlyReads: true,
-    run: async values => {
-      choice = { id: state?.id, ...values };
-      plan = await post('erasures/plan', choice);
-      return { message: 'Nothing has been erased yet.' };
-    },
-    then: () => confirm(view, {
-      title: 'Erase for good?',
-      text: [visible(plan.description), 'It can’t be canceled. Each silo rewrites its files, and the job’s result is the receipt.'],
-      phrase: plan.confirmation,
-      verb: 'Erase',
-      isDangerous: true,
-      run: () => post('erasures', { ...choice, confirmation: plan.confirmation }),
-      then: () => view.go({ id: null }),
-    }),
-  });
-}
-
 // Colours the names and the strings of a JSON text, unless it is so long that this would be slow.
 function highlight(json) {
   const parts = json.length > 100000 ? [json] : json.split(/("(?:[^"\\]|\\.)*":?)/);
@@ -168,7 +146,7 @@ const renderOne = ({ state, serializer, valueType, value, note, payload }, view)
     h('button', { type: 'button', onclick: view.refresh }, 'Refresh'),
     action(view, 'History…', () => findHistory(view, state)),
     action(view, 'Clear…', () => clear(view, state), 'risky'),
-    action(view, 'Erase…', () => erase(view, state), 'risky')),
+    action(view, 'Erase…', () => erase(view, forms.shown, { id: state.id }), 'risky')),
   card(null, facts(
     ['State', visible(state.name)],
     ['Group', groupLink(state.group)],

@@ -25,7 +25,10 @@ internal sealed class ChainListing
     /// The names that may be those of full backups, including the ones that only increments are left of.
     /// </summary>
     public IEnumerable<string> Bases =>
-        _names.Where(static name => ClusterLineageFile.Parse(name) is null).Select(IncrementName.BaseOf).Distinct();
+        _names
+            .Where(static name => ClusterLineageFile.Parse(name) is null && !ErasureFolder.IsName(name))
+            .Select(IncrementName.BaseOf)
+            .Distinct();
 
     public IEnumerable<ClusterLineageFile> Records =>
         _names.Select(ClusterLineageFile.Parse).OfType<ClusterLineageFile>();

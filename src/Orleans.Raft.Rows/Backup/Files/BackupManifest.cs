@@ -116,7 +116,8 @@ internal static class BackupManifest
         return !Start.StartsWith(text) && !text.StartsWith(Start);
     }
 
-    private static async Task<byte[]?> ReadBytesAsync(
+    /// <summary>Reads a small file; null if there is none.</summary>
+    public static async Task<byte[]?> ReadBytesAsync(
         IRaftBackupSink sink,
         string name,
         string file,
@@ -165,6 +166,6 @@ internal static class BackupManifest
             : throw new JsonException("it has an invalid name of a file, a backup or a key");
     }
 
-    private static string ChecksumOf(string text) =>
+    public static string ChecksumOf(string text) =>
         Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
 }

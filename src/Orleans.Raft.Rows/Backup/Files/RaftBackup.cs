@@ -59,6 +59,14 @@ public sealed record RaftBackup
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public RaftBackupChain? Chain { get; init; }
 
+    /// <summary>After a restore: how many erasures came after the backup, and were repeated.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int RepeatedErasures { get; init; }
+
+    /// <summary>After a restore: why erased data may be back, such as that there was no list of erasures; else null.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? ErasureWarning { get; init; }
+
     /// <summary>The length of all its parts.</summary>
     internal long Bytes => Parts.Sum(static part => part.Bytes);
 }

@@ -25,6 +25,9 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
     /// <summary>The content of the last <see cref="BackupBlockKind.Metadata"/> block so far; empty if there was none.</summary>
     public ReadOnlyMemory<byte> Metadata { get; private set; }
 
+    /// <summary>When the file was begun; known once its first record has been read.</summary>
+    public DateTimeOffset Begun { get; private set; }
+
     /// <summary>Verifies the whole backup and rewinds the stream; does nothing if the stream can't seek.</summary>
     public async Task CheckAsync(CancellationToken cancellationToken)
     {
@@ -50,6 +53,8 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
             if (block.Kind is BackupBlockKind.Header)
             {
                 RequireKind(block.Content, family);
+                var milliseconds = BinaryPrimitives.ReadInt64LittleEndian(block.Content.Span[sizeof(int)..]);
+                Begun = DateTimeOffset.FromUnixTimeMilliseconds(milliseconds);
             }
 
             if (block.Kind is not (BackupBlockKind.States or BackupBlockKind.Deletions))

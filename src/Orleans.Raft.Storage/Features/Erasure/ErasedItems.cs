@@ -12,13 +12,17 @@ internal sealed class ErasedItems(IServiceProvider services)
 
     public EventEraser[] StreamProviders => field ??= [.. services.GetServices<EventEraser>()];
 
-    /// <summary>Counts all but the events.</summary>
-    public async Task<RaftErasedItems[]> CountAsync(ErasureTarget target, CancellationToken cancellationToken)
+    /// <summary>Counts all but the events, and passes the grain of each item to an action.</summary>
+    public async Task<RaftErasedItems[]> CountAsync(
+        ErasureTarget target,
+        Action<GrainId>? onFound,
+        CancellationToken cancellationToken
+    )
     {
         var found = new List<RaftErasedItems>();
         foreach (var (kind, items) in SourcesOf(target, cancellationToken))
         {
-            await foreach (var (type, count) in items.CountBy(static item => item.Type))
+            await foreach (var (type, count) in items.CountBy(TypeOf))
             {
                 found.Add(new(kind, $"{type}", count));
             }
@@ -31,6 +35,12 @@ internal sealed class ErasedItems(IServiceProvider services)
                 static (key, same) => key with { Count = same.Sum(static one => one.Count) }
             ),
         ];
+
+        GrainType TypeOf(GrainItem item)
+        {
+            onFound?.Invoke(item.Grain);
+            return item.Type;
+        }
     }
 
     /// <summary>Deletes all but the events, and returns how many items it has found.</summary>

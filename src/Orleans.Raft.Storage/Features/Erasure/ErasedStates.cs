@@ -39,9 +39,31 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     /// <summary>Throws while a move leaves states in another grain storage.</summary>
     public void RequireWhole() => MigrationHost.RequireWhole(services, provider);
 
-    /// <summary>Makes imports leave the grains out.</summary>
-    public Task RememberAsync(ErasureTarget target, CancellationToken cancellationToken) =>
-        ErasedKeys.AddAsync(_router, target.GrainType, target.Key, cancellationToken);
+    /// <summary>The groups that have its <see cref="ErasureRecords"/>.</summary>
+    public GroupRouter Router => _router;
+
+    /// <summary>False while a move leaves states in another grain storage.</summary>
+    public bool IsWhole => MigrationHost.IsWhole(services, provider);
+
+    /// <summary>What a restore writes in place of a record of its backup; null for nothing.</summary>
+    public RaftStateRecord? Filter(RaftStateRecord record, ErasedKeys erased)
+    {
+        if (OutboxBackup.IsEvent(record))
+        {
+            return IsErasedEvent(record, erased) ? null : record;
+        }
+
+        // The other grains of a transaction may still have to learn that it has committed.
+        return IsOfApplication(record.GrainId) && erased.Contains(record.GrainId)
+            ? _states.KeepOnlyCommits(record)
+            : record;
+    }
+
+    /// <summary>Whether it has a state of a grain type.</summary>
+    public async Task<bool> HasStatesAsync(GrainType type, CancellationToken cancellationToken) =>
+        await new StateRange(type, default)
+            .ReadAsync(await _router.OwnersAsync(cancellationToken), pageBytes: 1, Current, cancellationToken)
+            .AnyAsync(cancellationToken);
 
     /// <summary>The grains' states. Those of Orleans' own grains for subscriptions are left to the streams.</summary>
     public async IAsyncEnumerable<GrainItem> ReadAsync(
@@ -57,8 +79,7 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
             if (
                 RecordKey.TryParse(item.Key.Span, out var grain, out var name)
                 && target.Covers(grain)
-                && !FamilyMetadata.IsMetadata(grain)
-                && grain.Type != ProviderOutbox.Subscriptions
+                && IsOfApplication(grain)
             )
             {
                 yield return new(grain, token => _states.TryClearAsync(new(grain, name), item.Record, token));
@@ -87,6 +108,22 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
                 }
             }
         }
+    }
+
+    private static bool IsOfApplication(GrainId grain) =>
+        !FamilyMetadata.IsMetadata(grain) && grain.Type != ProviderOutbox.Subscriptions;
+
+    private static bool IsErasedEvent(RaftStateRecord record, ErasedKeys erased)
+    {
+        var pending = PendingEvent.Decode(record.Payload);
+        if (erased.Contains(OutboxKeys.LaneOf(record.GrainId.Key.AsSpan()).Provider, pending.Stream))
+        {
+            return true;
+        }
+
+        return pending.IsChange
+            && RecordKey.TryParse(ChangeFeedPayload.Decode(pending.Content).Key.Span, out var grain, out _)
+            && erased.Contains(grain);
     }
 
     private static async Task<Dictionary<OutboxLane, (long First, long Next)>> ReadLanesAsync(

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Erasure;
 
@@ -16,12 +17,24 @@ internal sealed record ErasedStream(string Provider, byte[] Namespace, byte[] Ke
 /// <param name="Streams">The streams that the caller has named.</param>
 internal sealed record ErasureTarget(byte[]? Type, byte[] Key, ErasedStream[] Streams)
 {
+    private static readonly byte[] NoType = "orleans-raft-none"u8.ToArray();
+
+    /// <summary>No grain. Such an erasure removes what a restore has written to the files and then deleted.</summary>
+    public static ErasureTarget None { get; } = new(NoType, NoType, []);
+
+    /// <summary>With a prefix: the types that are erased or kept; null to erase all.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ErasedTypes? Types { get; init; }
+
     [JsonIgnore]
     public GrainType? GrainType => Type is null ? null : new GrainType(Type);
 
+    [JsonIgnore]
+    public bool IsNone => Type.AsSpan().SequenceEqual(NoType);
+
     public bool Covers(GrainId grain) =>
         Type is null
-            ? grain.Key.AsSpan().StartsWith(Key)
+            ? grain.Key.AsSpan().StartsWith(Key) && (Types is null || Types.Covers(grain.Type))
             : grain.Type.AsSpan().SequenceEqual(Type) && grain.Key.AsSpan().SequenceEqual(Key);
 }
 
@@ -30,6 +43,12 @@ internal sealed record ErasureTarget(byte[]? Type, byte[] Key, ErasedStream[] St
 /// <param name="Target">Null once it has completed.</param>
 internal sealed record ErasureJob(Guid Id, ErasureTarget? Target) : MetadataObject
 {
+    /// <summary>The caller's text for the receipt.</summary>
+    public string? Note { get; init; }
+
+    /// <summary>That of its <see cref="ErasureEntry"/>; null before its first attempt.</summary>
+    public Guid? Salt { get; init; }
+
     /// <summary>What it has found; null before its first search.</summary>
     public RaftErasedItems[]? Found { get; init; }
 

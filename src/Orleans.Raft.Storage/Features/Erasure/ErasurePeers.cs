@@ -1,5 +1,8 @@
+using System.Text.Json;
 using Google.Protobuf;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 using Step = Orleans.Raft.Wire.ErasureRequest.Types.Step;
@@ -16,6 +19,7 @@ internal sealed class ErasurePeers(IFeatureHost raft, LocalActivations activatio
 
     // Shorter than the timeout of a request.
     private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ListingLimit = TimeSpan.FromMinutes(1);
 
     private readonly Dictionary<ByteString, Task> _steps = [];
 
@@ -97,8 +101,17 @@ internal sealed class ErasurePeers(IFeatureHost raft, LocalActivations activatio
                 request.HasType ? request.Type.ToByteArray() : null,
                 request.Key.ToByteArray(),
                 []
-            );
+            )
+            {
+                Types = request.GrainTypes.Count > 0 ? new([.. request.GrainTypes], request.KeepsTypes) : null,
+            };
             await DeactivateAsync(target, stopping);
+            return;
+        }
+
+        if (request.Step is Step.List)
+        {
+            await ListAsync(JsonSerializer.Deserialize<ListedErasure>(request.Listed.Span)!, stopping);
             return;
         }
 
@@ -112,6 +125,24 @@ internal sealed class ErasurePeers(IFeatureHost raft, LocalActivations activatio
                 _ => Task.CompletedTask,
             }
         );
+    }
+
+    private async Task ListAsync(ListedErasure erasure, CancellationToken stopping)
+    {
+        if (services.GetRequiredService<BackupContext>().Sink is not { } sink)
+        {
+            return;
+        }
+
+        try
+        {
+            await ErasureList.AddAsync(sink, erasure, stopping).WaitAsync(ListingLimit, raft.Time, stopping);
+        }
+        catch (Exception exception) when (!stopping.IsCancellationRequested)
+        {
+            // An application's sink may throw anything.
+            throw new RaftUnavailableException($"The list of erasures in {sink} can't be written: {exception.Message}");
+        }
     }
 
     // A prefix may also match the keys of Orleans' grains, and those of the replicas.

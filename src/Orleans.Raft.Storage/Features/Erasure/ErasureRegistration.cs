@@ -1,4 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Erasure;
 
@@ -25,5 +27,21 @@ internal static class ErasureRegistration
                 FeedRetention = longestLifeOf(options.ChangeRetention),
             };
         });
+    }
+
+    /// <summary>The erasures from a time on in a silo's place for backups; none outside a cluster.</summary>
+    public static async Task<ErasureEntry[]> ReadListedAsync(
+        IServiceProvider silo,
+        DateTimeOffset since,
+        CancellationToken cancellationToken
+    )
+    {
+        if (ClusterMetadataStore.Of(silo) is null)
+        {
+            return [];
+        }
+
+        var finder = silo.GetRequiredService<ErasureFinder>();
+        return [.. (await finder.ReadListsAsync(source: null, serviceId: null, since, cancellationToken)).Entries];
     }
 }

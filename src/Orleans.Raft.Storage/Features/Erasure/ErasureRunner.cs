@@ -1,11 +1,13 @@
 using System.Collections.Concurrent;
 using System.Text;
+using System.Text.Json;
 using Google.Protobuf;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 using Step = Orleans.Raft.Wire.ErasureRequest.Types.Step;
 
@@ -18,12 +20,14 @@ namespace Orleans.Raft.Storage.Erasure;
 /// An erasure has two stages. First it <b>deletes</b> in the groups, with ordinary commands, until a search finds
 /// nothing. Then each silo <b>rewrites</b> its files, which drops all that was deleted. Either stage can be repeated
 /// from its beginning, so the catalog only records which one is due, and the next leader continues after a crash.
+/// The second stage ends with the receipt, which goes to the providers and to each <see cref="ErasureList"/>.
 /// </remarks>
 internal sealed partial class ErasureRunner(
     IFeatureHost raft,
     ErasureStore store,
     ErasedItems items,
     ErasurePeers peers,
+    ErasureReceipts receipts,
     IServiceProvider services,
     ILogger<ErasureRunner> logger
 ) : ILifecycleParticipant<ISiloLifecycle>, IHealthFindings
@@ -118,16 +122,24 @@ internal sealed partial class ErasureRunner(
 
         try
         {
+            if (job.Salt is null)
+            {
+                var salt = await FindSaltAsync(stopping);
+                job = await store.ChangeAsync(id, one => one with { Salt = one.Salt ?? salt }, stopping);
+            }
+
             if (job.Deleted is null)
             {
-                await DeleteAsync(job, target, stopping);
+                job = await DeleteAsync(job, target, stopping);
                 _failing.TryRemove(id, out _);
             }
 
-            await Task.WhenAll(items.StreamProviders.Select(provider => provider.AwaitRetriesAsync(stopping)));
-            await RewriteAsync(stopping);
-            var now = raft.Time.GetUtcNow();
-            await store.ChangeAsync(id, one => one with { Target = null, Completed = now, Obstacle = null }, stopping);
+            var completed = await CompleteAsync(job, target, stopping);
+            await store.ChangeAsync(
+                id,
+                one => one with { Target = null, Completed = completed, Obstacle = null },
+                stopping
+            );
             LogCompleted(id);
         }
         catch (Exception exception) when (!stopping.IsCancellationRequested)
@@ -150,13 +162,36 @@ internal sealed partial class ErasureRunner(
         }
     }
 
-    private async Task DeleteAsync(ErasureJob job, ErasureTarget target, CancellationToken stopping)
+    private async Task<Guid> FindSaltAsync(CancellationToken stopping) =>
+        (await ErasedKeys.ListAsync(items.Providers[0].Router, stopping).FirstOrDefaultAsync(stopping))?.Salt
+        ?? Platform.Current.NewGuid();
+
+    private ErasureEntry EntryOf(ErasureJob job, ErasureTarget target)
+    {
+        var salt = job.Salt!.Value;
+        return ErasureEntry.Of(salt, target.GrainType, target.Key) with
+        {
+            Id = job.Id,
+            ServiceId = services.GetRequiredService<BackupContext>().ServiceId,
+            Types = target.Types,
+            Streams = Array.ConvertAll(target.Streams, stream => ErasureEntry.HashOf(salt, stream.Provider, stream.Id)),
+            Deleted = job.Deleted,
+        };
+    }
+
+    private async Task<ErasureJob> DeleteAsync(ErasureJob job, ErasureTarget target, CancellationToken stopping)
     {
         await RequireSteadyAsync(stopping);
-        await Task.WhenAll(items.Providers.Select(provider => provider.RememberAsync(target, stopping)));
+        if (!target.IsNone)
+        {
+            await Task.WhenAll(
+                items.Providers.Select(one => ErasedKeys.AddAsync(one.Router, EntryOf(job, target), stopping))
+            );
+        }
+
         if (job.Found is null)
         {
-            var found = await items.CountAsync(target, stopping);
+            var found = await items.CountAsync(target, onFound: null, stopping);
             await store.ChangeAsync(job.Id, one => one with { Found = one.Found ?? found }, stopping);
         }
 
@@ -167,6 +202,8 @@ internal sealed partial class ErasureRunner(
             deactivate.Type = ByteString.CopyFrom(target.Type);
         }
 
+        deactivate.GrainTypes.AddRange(target.Types?.Names ?? []);
+        deactivate.KeepsTypes = target.Types is { AreKept: true };
         for (var pass = 1; ; pass++)
         {
             await peers.RunAsync(raft.Peers.Running.Union([raft.Silo]), deactivate, stopping);
@@ -190,7 +227,7 @@ internal sealed partial class ErasureRunner(
 
         var events = await items.VisitEventsAsync(target, erases: true, stopping);
         var now = raft.Time.GetUtcNow();
-        await store.ChangeAsync(
+        return await store.ChangeAsync(
             job.Id,
             one =>
                 one.Deleted is null
@@ -205,6 +242,43 @@ internal sealed partial class ErasureRunner(
         );
     }
 
+    // Returns since when the content is in no file.
+    private async Task<DateTimeOffset> CompleteAsync(ErasureJob job, ErasureTarget target, CancellationToken stopping)
+    {
+        var entry = target.IsNone ? null : EntryOf(job, target);
+        if (entry is not null)
+        {
+            await Task.WhenAll(items.Providers.Select(one => ErasedKeys.StoreAsync(one.Router, entry, stopping)));
+        }
+
+        // While a place for backups is down, the files are not rewritten with each attempt.
+        var receipt = await receipts.FindAsync(job.Id, stopping);
+        if (receipt is null)
+        {
+            await Task.WhenAll(items.StreamProviders.Select(provider => provider.AwaitRetriesAsync(stopping)));
+            await RewriteAsync(stopping);
+            receipt = receipts.Compose(job, raft.Time.GetUtcNow());
+        }
+
+        await receipts.StoreAsync(receipt, stopping);
+        if (entry is not null)
+        {
+            await ListAsync(new(entry, receipt), stopping);
+        }
+
+        return receipt.Completed;
+    }
+
+    // One silo after another, because they may share their place.
+    private async Task ListAsync(ListedErasure erasure, CancellationToken stopping)
+    {
+        var listed = ByteString.CopyFrom(JsonSerializer.SerializeToUtf8Bytes(erasure));
+        foreach (var silo in await FindSilosAsync(stopping))
+        {
+            await peers.RunAsync([silo], new() { Step = Step.List, Listed = listed }, stopping);
+        }
+    }
+
     // No silo rewrites before all have cut their logs, or a new replica could get the old entries afterwards.
     private async Task RewriteAsync(CancellationToken stopping)
     {
@@ -212,14 +286,16 @@ internal sealed partial class ErasureRunner(
         var families = services.GetServices<IBackupFamily>().Select(static family => family.Name).ToList();
         foreach (var step in (Step[])[Step.CatchUp, Step.CutLogs, Step.Rewrite])
         {
-            var catalog = await raft.ReadCatalogAsync(stopping);
-            var silos = catalog.Silos.Where(silo => MayHaveFiles(catalog, silo)).Select(static silo => silo.Silo);
-            await peers.RunAsync(
-                silos.Union(raft.Peers.Running),
-                new() { Step = step, Families = { families } },
-                stopping
-            );
+            var request = new ErasureRequest { Step = step, Families = { families } };
+            await peers.RunAsync(await FindSilosAsync(stopping), request, stopping);
         }
+    }
+
+    private async Task<IEnumerable<string>> FindSilosAsync(CancellationToken stopping)
+    {
+        var catalog = await raft.ReadCatalogAsync(stopping);
+        var silos = catalog.Silos.Where(silo => MayHaveFiles(catalog, silo)).Select(static silo => silo.Silo);
+        return silos.Union(raft.Peers.Running);
     }
 
     // A holder keeps its files while it is down, also after its replicas were replaced, until an operator removes it.

@@ -19,7 +19,7 @@ public interface IRaftErasures
     /// <summary>Counts what an erasure would delete now. It changes nothing.</summary>
     /// <param name="erasure">The grains and streams.</param>
     /// <param name="cancellationToken">Ends the search.</param>
-    /// <exception cref="ArgumentException">A stream's provider is no Raft stream provider of this silo.</exception>
+    /// <exception cref="ArgumentException">A stream's provider or a grain type is not known.</exception>
     /// <exception cref="RaftException">A group could not answer, or a move of states is not finished.</exception>
     Task<IReadOnlyList<RaftErasedItems>> FindAsync(RaftErasure erasure, CancellationToken cancellationToken = default);
 
@@ -31,7 +31,7 @@ public interface IRaftErasures
     /// <param name="erasure">The grains and streams.</param>
     /// <param name="progress">Told what the erasure is doing or waiting for; may be null.</param>
     /// <param name="cancellationToken">Ends the wait, and not the erasure.</param>
-    /// <exception cref="ArgumentException">A stream's provider is no Raft stream provider of this silo.</exception>
+    /// <exception cref="ArgumentException">A stream's provider or a grain type is not known.</exception>
     /// <exception cref="RaftException">It was not begun, because 32 erasures are running, or an upgrade, a restore or a
     /// move of states is not finished.</exception>
     Task<RaftErasureReceipt> EraseAsync(

@@ -8,6 +8,9 @@ public sealed class RaftErasureReceipt
     /// <summary>Identifies the erasure, also in the silos' logs.</summary>
     public Guid Id { get; internal init; }
 
+    /// <summary>The text of <see cref="RaftErasure.WithNote"/>; null if there was none.</summary>
+    public string? Note { get; internal init; }
+
     /// <summary>Since when the content is in no file of any silo.</summary>
     public DateTimeOffset Completed { get; internal init; }
 

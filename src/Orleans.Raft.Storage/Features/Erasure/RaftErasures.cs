@@ -1,19 +1,20 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
-using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Erasure;
 
-/// <summary>
-/// Enters erasures into the catalog for the <see cref="ErasureRunner"/>, waits for them, and writes their receipts.
-/// </summary>
-internal sealed class RaftErasures(IFeatureHost raft, ErasureStore store, ErasedItems items, IServiceProvider services)
-    : IRaftErasures
+/// <summary>Enters erasures into the catalog for the <see cref="ErasureRunner"/>, and waits for them.</summary>
+internal sealed class RaftErasures(
+    IFeatureHost raft,
+    ErasureStore store,
+    ErasedItems items,
+    ErasureReceipts receipts,
+    IServiceProvider services
+) : IRaftErasures
 {
     private const int MaxRunning = 32;
 
@@ -25,10 +26,12 @@ internal sealed class RaftErasures(IFeatureHost raft, ErasureStore store, Erased
     /// <summary>Adds the service and its parts to a silo, once.</summary>
     public static void AddTo(IServiceCollection services)
     {
-        if (services.All(static service => service.ServiceType != typeof(IRaftErasures)))
+        if (services.All(static service => service.ServiceType != typeof(RaftErasures)))
         {
             services.AddSingleton<ErasureStore>().AddSingleton<ErasedItems>().AddSingleton<ErasurePeers>();
-            services.AddSingleton<IRaftErasures, RaftErasures>();
+            services.AddSingleton<ErasureReceipts>().AddSingleton<RaftErasures>().AddSingleton<ErasureFinder>();
+            services.AddSingleton<IRaftErasures>(static one => one.GetRequiredService<RaftErasures>());
+            services.AddSingleton<IErasureFinder>(static one => one.GetRequiredService<ErasureFinder>());
             services.AddSingleton<ErasureRunner>();
             services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<ErasureRunner>());
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static one =>
@@ -37,17 +40,29 @@ internal sealed class RaftErasures(IFeatureHost raft, ErasureStore store, Erased
         }
     }
 
+    /// <summary>What a running erasure is doing, or waiting for.</summary>
+    public static string ProgressOf(ErasureJob job)
+    {
+        var stage = job.Deleted is null ? "Deleting." : "Rewriting the silos' files.";
+        return job.Obstacle is null ? stage : $"{stage} Waiting: {job.Obstacle}";
+    }
+
     /// <inheritdoc/>
+    public Task<IReadOnlyList<RaftErasedItems>> FindAsync(RaftErasure erasure, CancellationToken cancellationToken) =>
+        FindAsync(erasure, onFound: null, cancellationToken);
+
+    /// <summary>The same, which also passes the grain of each item to an action.</summary>
     public async Task<IReadOnlyList<RaftErasedItems>> FindAsync(
         RaftErasure erasure,
+        Action<GrainId>? onFound,
         CancellationToken cancellationToken
     )
     {
-        var target = Check(erasure);
+        await CheckAsync(erasure, cancellationToken);
         return
         [
-            .. await items.CountAsync(target, cancellationToken),
-            .. await items.VisitEventsAsync(target, erases: false, cancellationToken),
+            .. await items.CountAsync(erasure.Target, onFound, cancellationToken),
+            .. await items.VisitEventsAsync(erasure.Target, erases: false, cancellationToken),
         ];
     }
 
@@ -56,69 +71,49 @@ internal sealed class RaftErasures(IFeatureHost raft, ErasureStore store, Erased
         RaftErasure erasure,
         IProgress<string>? progress,
         CancellationToken cancellationToken
-    )
-    {
-        var id = await BeginAsync(Check(erasure), cancellationToken);
-        for (string? reported = null; ; await Task.Delay(PollInterval, raft.Time, cancellationToken))
-        {
-            var job = store.Known.Find(id)
-                ?? (await store.ReadAsync(cancellationToken)).Find(id)
-                ?? throw new OutcomeUnknownException($"The catalog no longer has the erasure {id}. Run it again.");
-            if (job is { Deleted: { } deleted, Completed: { } completed })
-            {
-                return new()
-                {
-                    Id = id,
-                    Completed = completed,
-                    Deleted = job.Found!,
-                    Keys = [.. FindKeys(job, completed)],
-                    Backups = await FindBackupsAsync(deleted),
-                };
-            }
+    ) => await WaitAsync(await BeginAsync(erasure, cancellationToken), progress, cancellationToken);
 
-            var stage = job.Deleted is null ? "Deleting." : "Rewriting the silos' files.";
-            if (
-                (job.Obstacle is null ? stage : $"{stage} Waiting: {job.Obstacle}") is var message
-                && message != reported
-            )
-            {
-                progress?.Report(reported = message);
-            }
-        }
-    }
-
-    private ErasureTarget Check(RaftErasure erasure)
+    /// <summary>Enters an erasure into the catalog, unless the same one is running. Returns its id.</summary>
+    public async Task<Guid> BeginAsync(RaftErasure erasure, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(erasure);
-        Array.ForEach(items.Providers, static provider => provider.RequireWhole());
-        var providers = items.StreamProviders.Select(static one => one.Name).ToList();
-        return erasure.Target.Streams.FirstOrDefault(one => !providers.Contains(one.Provider)) is { } stream
-            ? throw new ArgumentException(
-                $"There is no Raft stream provider '{stream.Provider}'. This silo has: {string.Join(", ", providers)}.",
-                nameof(erasure)
-            )
-            : erasure.Target;
-    }
-
-    private async Task<Guid> BeginAsync(ErasureTarget target, CancellationToken cancellationToken)
-    {
+        await CheckAsync(erasure, cancellationToken);
         if (!await store.ReachesLevelAsync(FeatureLevels.Floor, cancellationToken))
         {
             throw new RaftException("Nothing was erased, because the cluster is still starting. Try again.");
         }
 
-        store.RequireOpen();
-        var own = new ErasureJob(Platform.Current.NewGuid(), target);
-        var text = JsonSerializer.Serialize(target);
-        var (metadata, _) = await store.ChangeAsync(Add, cancellationToken);
-        return FindIn(metadata)!.Id;
+        // A silo of release 0.7.0 would erase all types.
+        if (
+            erasure.Target.Types is not null
+            && !await store.ReachesLevelAsync(FeatureLevels.ErasedTypes, cancellationToken)
+        )
+        {
+            throw new RaftException(
+                "Nothing was erased, because an erasure can name grain types only when the cluster's upgrade is "
+                    + "finished. 'orleans-raft status' says what that waits for."
+            );
+        }
 
-        ErasureJob? FindIn(ErasureMetadata all) =>
-            all.Erasures.FirstOrDefault(job => job.Id == own.Id || JsonSerializer.Serialize(job.Target) == text);
+        store.RequireOpen();
+        var own = new ErasureJob(Platform.Current.NewGuid(), erasure.Target) { Note = erasure.Note };
+        return await AddAsync(own, cancellationToken);
+    }
+
+    /// <summary>The same without any check.</summary>
+    public async Task<Guid> AddAsync(ErasureJob own, CancellationToken cancellationToken)
+    {
+        var text = JsonSerializer.Serialize(own.Target);
+        var (metadata, _) = await store.ChangeAsync(Add, cancellationToken);
+        return metadata.Erasures.First(IsSame).Id;
+
+        // Another note needs a receipt of its own.
+        bool IsSame(ErasureJob job) =>
+            job.Id == own.Id
+            || (JsonSerializer.Serialize(job.Target) == text && (own.Note is null || own.Note == job.Note));
 
         ErasureMetadata Add(ErasureMetadata all)
         {
-            if (FindIn(all) is not null)
+            if (all.Erasures.Any(IsSame))
             {
                 return all;
             }
@@ -137,64 +132,81 @@ internal sealed class RaftErasures(IFeatureHost raft, ErasureStore store, Erased
         }
     }
 
-    // Whatever the groups delete leaves the files with the next rewrite.
-    private IEnumerable<RaftRemnant> FindKeys(ErasureJob job, DateTimeOffset completed)
+    /// <summary>Returns when an erasure has completed.</summary>
+    public async Task<RaftErasureReceipt> WaitAsync(
+        Guid id,
+        IProgress<string>? progress,
+        CancellationToken cancellationToken
+    )
     {
-        var rewritten =
-            completed + services.GetRequiredService<IOptions<RaftEngineOptions>>().Value.DeletedDataRetention;
-        yield return new("The erasure's own entry in the log of the catalog", rewritten);
-        foreach (var provider in items.Providers)
+        for (string? reported = null; ; await Task.Delay(PollInterval, raft.Time, cancellationToken))
         {
-            yield return new(
-                $"The records of the cleared states in '{provider.Name}'",
-                rewritten + provider.KeyRetention
-            );
-            yield return new(
-                $"The feed that consumers pull from '{provider.Name}', if there are any",
-                rewritten + provider.FeedRetention
-            );
-        }
-
-        if (services.GetServices<IOrphanSource>().Any(static source => source.Kind == OrphanKind.Jobs))
-        {
-            yield return new("The journals of durable jobs, until the last job of a shard has run", Until: null);
-        }
-
-        foreach (var provider in items.StreamProviders)
-        {
-            yield return new(
-                $"The events of the change feed in '{provider.Name}' that report the clears",
-                rewritten + provider.Retention
-            );
-            if (job.Found!.Any(one => one is { Kind: "events" } && one.Owner == provider.Name))
+            var job = store.Known.Find(id)
+                ?? (await store.ReadAsync(cancellationToken)).Find(id)
+                ?? throw new OutcomeUnknownException(
+                    $"The erasure {id} is no longer running. Look for its receipt with 'orleans-raft erase list'."
+                );
+            if (job.Completed is { } completed)
             {
-                yield return new($"The ids of streams in '{provider.Name}', if they contain a key", Until: null);
+                return (await receipts.ShowAsync([receipts.Compose(job, completed)]))[0];
+            }
+
+            if (ProgressOf(job) != reported)
+            {
+                reported = ProgressOf(job);
+                progress?.Report(reported);
             }
         }
     }
 
-    private async Task<RaftRemnant[]> FindBackupsAsync(DateTimeOffset deleted)
+    /// <summary>The running erasures, and the receipts of all others, the newest first.</summary>
+    public async Task<(ErasureJob[] Running, StoredReceipt[] Completed)> ListAsync(CancellationToken cancellationToken)
     {
-        var backups = services.GetRequiredService<BackupService>();
-        var options = backups.Silo.Options;
+        // The catalog first, since an erasure stores its receipt before it ends there.
+        var jobs = (await store.ReadAsync(cancellationToken)).Erasures;
+        var running = jobs.Where(static job => job.Completed is null).ToArray();
+        var stored = await receipts.ListAsync(cancellationToken);
 
-        // The schedule deletes a backup once it has taken enough later ones, and its increments are no longer promised.
-        var kept = options.Interval * (options.Keep + 1);
-        kept = options.KeepIncrements + (2 * options.Interval) is { } promised && promised > kept ? promised : kept;
-        return
-        [
-            .. (await backups.Peers.ListAsync())
-                .SelectMany(silo =>
-                    silo.Failure is { } failure
-                        ? [new RaftRemnant($"The backups of {silo.Silo}, which could not be listed: {failure}", null)]
-                        : silo
-                            .Backups.Where(backup => backup.Time <= deleted)
-                            .Select(backup => new RaftRemnant(
-                                $"{backup.Name} in {silo.Place}",
-                                backup.IsScheduled && backup.Cluster == backups.Silo.Cluster ? backup.Time + kept : null
-                            ))
-                )
-                .Distinct(),
-        ];
+        // Release 0.7.0 has stored none.
+        var latest = jobs.Except(running).Select(job => receipts.Compose(job, job.Completed!.Value));
+        var completed = stored
+            .UnionBy(latest, static one => one.Id)
+            .ExceptBy(running.Select(static job => job.Id), static one => one.Id);
+        return (running, [.. completed.OrderByDescending(static one => one.Completed)]);
     }
+
+    private async Task CheckAsync(RaftErasure erasure, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(erasure);
+        Array.ForEach(items.Providers, static provider => provider.RequireWhole());
+        var providers = items.StreamProviders.Select(static one => one.Name).ToList();
+        if (erasure.Target.Streams.FirstOrDefault(one => !providers.Contains(one.Provider)) is { } stream)
+        {
+            throw new ArgumentException(
+                $"There is no Raft stream provider '{stream.Provider}'. This silo has: {string.Join(", ", providers)}.",
+                nameof(erasure)
+            );
+        }
+
+        // A mistyped name would erase what is to be kept.
+        foreach (var type in erasure.Target.Types?.Names ?? [])
+        {
+            if (!await IsKnownAsync(GrainType.Create(type), cancellationToken))
+            {
+                throw new ArgumentException(
+                    $"The grain type '{type}' has neither a class nor states. 'orleans-raft state types' lists the types.",
+                    nameof(erasure)
+                );
+            }
+        }
+    }
+
+    private async Task<bool> IsKnownAsync(GrainType type, CancellationToken cancellationToken) =>
+        new GrainKeys(services).ClassOf($"{type}") is not null
+        || services
+            .GetRequiredService<IClusterManifestProvider>()
+            .Current.AllGrainManifests.Any(manifest => manifest.Grains.ContainsKey(type))
+        || await items
+            .Providers.ToAsyncEnumerable()
+            .AnyAsync(async (provider, token) => await provider.HasStatesAsync(type, token), cancellationToken);
 }

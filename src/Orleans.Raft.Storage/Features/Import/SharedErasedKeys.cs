@@ -12,13 +12,16 @@ internal sealed class SharedErasedKeys(GroupRouter router, TimeProvider time)
     private Task<ErasedKeys>? _reading;
     private Deadline _until;
 
+    /// <summary>Turns the provider's entries into those that the import leaves out; null for all of them.</summary>
+    public Func<IEnumerable<ErasureEntry>, IEnumerable<ErasureEntry>>? Choose { get; init; }
+
     public Task<ErasedKeys> GetAsync(CancellationToken cancellationToken)
     {
         lock (_gate)
         {
             if (_reading is null or { IsFaulted: true } || _until.HasPassed)
             {
-                _reading = ErasedKeys.ReadAsync(router, cancellationToken);
+                _reading = ReadAsync(cancellationToken);
                 _until = Deadline.After(MaxAge, time);
             }
 
@@ -36,5 +39,11 @@ internal sealed class SharedErasedKeys(GroupRouter router, TimeProvider time)
                 _reading = null;
             }
         }
+    }
+
+    private async Task<ErasedKeys> ReadAsync(CancellationToken cancellationToken)
+    {
+        var all = await ErasedKeys.ReadAsync(router, cancellationToken);
+        return Choose is null ? all : all.With(Choose(all.Entries));
     }
 }

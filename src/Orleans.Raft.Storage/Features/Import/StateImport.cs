@@ -51,7 +51,7 @@ internal sealed class StateImport(
     /// <exception cref="RaftException">The state is too large.</exception>
     public static void RequireFit(RaftStateRecord state, int maxStateSize)
     {
-        if (state.Payload.Length > maxStateSize)
+        if (state.Payload.Length > maxStateSize && !FamilyMetadata.IsMetadata(state.GrainId))
         {
             throw new RaftException(
                 $"State '{state.StateName}' of grain {state.GrainId} is {state.Payload.Length} bytes; this provider "

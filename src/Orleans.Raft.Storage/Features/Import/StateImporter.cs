@@ -139,10 +139,19 @@ internal sealed class StateImporter(
         );
 
     /// <summary>Imports rows. If their source fails, those before the failure are written.</summary>
+    public Task<RaftImportProgress> RunAsync(
+        IAsyncEnumerable<ImportRow> rows,
+        RaftImportOptions options,
+        ImportSource source,
+        CancellationToken cancellationToken
+    ) => RunAsync(rows, options, source, new(parts.Router, time), cancellationToken);
+
+    /// <summary>The same, which leaves out the grains of other erasures than all of the provider's.</summary>
     public async Task<RaftImportProgress> RunAsync(
         IAsyncEnumerable<ImportRow> rows,
         RaftImportOptions options,
         ImportSource source,
+        SharedErasedKeys erasures,
         CancellationToken cancellationToken
     )
     {
@@ -152,7 +161,7 @@ internal sealed class StateImporter(
             keepsCleared && !options.DryRun && source is not ImportSource.Part
                 ? await ImportHolds.BeginAsync(new(parts.Router, time), cancellationToken)
                 : null;
-        var run = new Run(options, source, holds, options.IncludeErased ? null : new(parts.Router, time));
+        var run = new Run(options, source, holds, options.IncludeErased ? null : erasures);
         var refused = new List<RaftSkippedState>();
         RaftImportProgress counts = default;
         await ChunkPipeline.RunAsync(
@@ -221,8 +230,17 @@ internal sealed class StateImporter(
         }
     }
 
-    private ImportedClass? FindClass(GrainType type, string stateName) =>
-        Array.Find(ClassesOf(type), one => one.StateName == stateName && one.Provider == provider);
+    private ImportedClass? FindClass(GrainType type, string stateName)
+    {
+        if (Array.Find(ClassesOf(type), one => one.StateName == stateName && one.Provider == provider) is { } shown)
+        {
+            return shown;
+        }
+
+        // A transactional state from a factory.
+        var stored = parts.Serializers.StoredClassOf(new(GrainId.Create(type, default(IdSpan)), stateName));
+        return stored is { IsTransactional: true } ? ImportedClass.Of(stored.Type, stateName, provider) : null;
+    }
 
     private async Task WriteAsync(List<ImportRow> chunk, Run run, ChunkTurn turn, CancellationToken stopping)
     {

@@ -57,13 +57,7 @@ internal sealed class MigrationHost
     /// <exception cref="RaftException">Another storage has some or all of them.</exception>
     public static void RequireWhole(IServiceProvider services, string name)
     {
-        if (
-            Find(services, name) is { } host
-                ? !host.Migration.State.IsWhole
-                : ClusterMetadataStore.Of(services) is { } metadataStore
-                    && services.GetRequiredService<IFeatureHost>().IsOpen
-                    && metadataStore.Known.MigrationOf(name) is { IsWhole: false }
-        )
+        if (!IsWhole(services, name))
         {
             throw new RaftException(
                 $"Raft grain storage '{name}' cannot list, export or import states, because another grain storage has "
@@ -71,6 +65,19 @@ internal sealed class MigrationHost
                     + "'orleans-raft move status' shows the move."
             );
         }
+    }
+
+    /// <summary>Whether a provider's groups have all its states.</summary>
+    public static bool IsWhole(IServiceProvider services, string name)
+    {
+        if (Find(services, name) is { } host)
+        {
+            return host.Migration.State.IsWhole;
+        }
+
+        return ClusterMetadataStore.Of(services) is not { } metadataStore
+            || !services.GetRequiredService<IFeatureHost>().IsOpen
+            || metadataStore.Known.MigrationOf(name) is not { IsWhole: false };
     }
 
     private static async Task<PeerAnswer> AnswerAsync(IServiceProvider services, PeerRequest request)

@@ -67,17 +67,32 @@ internal static class UnsettledIndex
             .Select(static one => Create(one.Target, one.GrainType));
     }
 
-    /// <summary>Whether a generic class has such a state. A silo can't know all its grain types in advance.</summary>
+    /// <summary>
+    /// Whether a class has such a state that a silo can't name in advance: it is generic, or uses a factory.
+    /// </summary>
     public static bool IsLacking(string provider, IServiceProvider services) =>
-        ClassesOf(services).Any(grain => grain.ContainsGenericParameters && StatesOf(grain, provider).Any())
-        && IsSwept(provider, services);
+        IsSwept(provider, services)
+        && ClassesOf(services)
+            .Any(grain =>
+                (grain.ContainsGenericParameters && StatesOf(grain, provider).Any())
+                || DeclaredStates.UnnamedTransactionalOf(grain) is not null
+            );
 
-    /// <summary>The index that a state of a generic class would need; null if it needs none.</summary>
-    public static DeclaredIndex? LackingFor(string provider, Type? grain, GrainType type, string stateName) =>
-        grain is { IsConstructedGenericType: true }
-        && StatesOf(grain, provider).FirstOrDefault(one => one.Name == stateName) is { } state
-            ? new(Create(new(grain, type, stateName, state.Type), type), type)
-            : null;
+    /// <summary>The index that such a state would need; null if it needs none.</summary>
+    public static DeclaredIndex? LackingFor(string provider, Type? grain, GrainType type, string stateName)
+    {
+        Type? state = null;
+        if (grain is not null && !DeclaredStates.Shows(grain, stateName))
+        {
+            state = DeclaredStates.UnnamedTransactionalOf(grain);
+        }
+        else if (grain is { IsConstructedGenericType: true })
+        {
+            state = StatesOf(grain, provider).FirstOrDefault(one => one.Name == stateName)?.Type;
+        }
+
+        return state is null ? null : new(Create(new(grain!, type, stateName, state), type), type);
+    }
 
     /// <summary>Whether our participants serve a provider. Orleans' <c>UseTransactions</c> adds the clock.</summary>
     public static bool IsSwept(string provider, IServiceProvider services) =>

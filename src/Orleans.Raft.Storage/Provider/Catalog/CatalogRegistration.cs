@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Expiry;
 using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Indexes;
@@ -48,6 +49,7 @@ internal static class CatalogRegistration
             Rewriter = new(release, router, parts.Own<PayloadGuard>(), options.MaxStateSize),
             RequireWhole = () => MigrationHost.RequireWhole(parts.Silo, parts.Name),
             Expiry = ExpiryRegistration.Find(parts),
+            ReadListedErasuresAsync = (since, token) => ErasureRegistration.ReadListedAsync(parts.Silo, since, token),
         };
     }
 

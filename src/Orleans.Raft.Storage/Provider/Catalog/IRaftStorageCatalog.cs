@@ -222,8 +222,8 @@ public interface IRaftStorageCatalog
 
     /// <summary>
     /// Restores a backup made by <see cref="BackupAsync"/> of any provider or cluster. A seekable stream is verified
-    /// completely before the first state is written. Grains that were erased are left out. Repeat the call if
-    /// it was interrupted.
+    /// completely before the first state is written. Grains that were erased since the backup are left out.
+    /// Repeat the call if it was interrupted.
     /// </summary>
     /// <param name="source">The backup.</param>
     /// <param name="mode">What happens to states that exist here or were cleared.</param>

@@ -59,6 +59,9 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Throws while a move leaves states in another grain storage.</summary>
     public required Action RequireWhole { get; init; }
 
+    /// <summary>The erasures from a time on in the silo's place for backups.</summary>
+    public required Func<DateTimeOffset, CancellationToken, Task<ErasureEntry[]>> ReadListedErasuresAsync { get; init; }
+
     private readonly PurgeHolds _holds = new(router, time);
 
     /// <inheritdoc/>
@@ -117,7 +120,9 @@ internal sealed class RaftStorageCatalog(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        await foreach (var page in ExportPagesAsync(RangeOf(grainType, keyPrefix), default, cancellationToken))
+        await foreach (
+            var page in ExportPagesAsync(RangeOf(grainType, keyPrefix), default, isBackup: false, cancellationToken)
+        )
         {
             foreach (var record in page.Records)
             {
@@ -147,7 +152,7 @@ internal sealed class RaftStorageCatalog(
         var groups = (await router.OwnersAsync(cancellationToken)).Family.Groups;
         var backup = new BackupWriter(destination, provider, groups.Length, time);
         return await backup.RunAsync(
-            (before, stopping) => ExportPagesAsync(StateRange.All, before, stopping),
+            (before, stopping) => ExportPagesAsync(StateRange.All, before, isBackup: true, stopping),
             progress,
             cancellationToken
         );
@@ -166,11 +171,13 @@ internal sealed class RaftStorageCatalog(
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
         await (source.CanSeek ? RestoreHistoryAsync() : Task.CompletedTask);
+        var (records, erasures) = await OpenAsync(source, backup, cancellationToken);
         await (Expiry?.PauseForRestoreAsync(cancellationToken) ?? Task.CompletedTask);
         var counts = await ImportAsync(
-            backup.ReadAsync(provider, cancellationToken),
+            records,
             new RaftImportOptions { Mode = mode, Progress = progress },
             ImportSource.Backup,
+            erasures,
             cancellationToken
         );
 
@@ -315,7 +322,7 @@ internal sealed class RaftStorageCatalog(
         IAsyncEnumerable<RaftStateRecord> records,
         RaftImportOptions? options,
         CancellationToken cancellationToken
-    ) => ImportAsync(records, options ?? new(), ImportSource.Code, cancellationToken);
+    ) => ImportAsync(records, options ?? new(), ImportSource.Code, new(router, time), cancellationToken);
 
     /// <inheritdoc/>
     public async Task<RaftImportProgress> ImportAsync<T>(
@@ -343,10 +350,32 @@ internal sealed class RaftStorageCatalog(
         return await Importer.RunAsync(rows, options, ImportSource.Code, cancellationToken);
     }
 
+    // The records of a stream that can be read only once stay as they are, and all erasures count as later.
+    private async Task<(IAsyncEnumerable<RaftStateRecord> Records, SharedErasedKeys Erasures)> OpenAsync(
+        Stream source,
+        BackupReader backup,
+        CancellationToken cancellationToken
+    )
+    {
+        var outcomes = new BackupOutcomes(Access);
+        var records = backup.ReadAsync(provider, cancellationToken);
+        if (source.CanSeek)
+        {
+            var start = source.Position;
+            await outcomes.ReadAsync(backup, provider, cancellationToken);
+            source.Position = start;
+            records = records.Select(outcomes.Resolve).OfType<RaftStateRecord>();
+        }
+
+        var listed = await ReadListedErasuresAsync(outcomes.Earliest, cancellationToken);
+        return (records, new(router, time) { Choose = own => own.Concat(listed).Where(outcomes.Precedes) });
+    }
+
     private async Task<RaftImportProgress> ImportAsync(
         IAsyncEnumerable<RaftStateRecord> records,
         RaftImportOptions options,
         ImportSource source,
+        SharedErasedKeys erasures,
         CancellationToken cancellationToken
     )
     {
@@ -356,7 +385,7 @@ internal sealed class RaftStorageCatalog(
         var rows = records
             .Select(record => ToImported(record, writer))
             .Select(record => new ImportRow(++number, record.GrainId, record.StateName) { Record = record });
-        return await Importer.RunAsync(rows, options, source, cancellationToken);
+        return await Importer.RunAsync(rows, options, source, erasures, cancellationToken);
     }
 
     private ValueTask<StateSerializer> BeginImportAsync(RaftImportOptions options, CancellationToken cancellationToken)
@@ -383,6 +412,7 @@ internal sealed class RaftStorageCatalog(
     private async IAsyncEnumerable<RecordsPage> ExportPagesAsync(
         StateRange range,
         ExportPosition before,
+        bool isBackup,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
@@ -405,6 +435,11 @@ internal sealed class RaftStorageCatalog(
                 var records = await Access
                     .SettleAllAsync(stored.ToAsyncEnumerable(), cancellationToken)
                     .ToListAsync(cancellationToken);
+                if (isBackup)
+                {
+                    records.AddRange(ErasureRecords.In(page.Page.Records));
+                }
+
                 yield return new BarrierViewPage(records, page.Index, page.Page.IsLast)
                 {
                     Metadata = HistoryStore.FindIn(page.Page.Records),

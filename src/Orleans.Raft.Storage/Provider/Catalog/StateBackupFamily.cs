@@ -111,7 +111,7 @@ internal sealed class StateBackupFamily(
         await foreach (var page in GroupExport.ReadAsync(group, pageBytes, cancellationToken))
         {
             var records = await catalog.ToRecordsAsync(group.Id, page.Page.Records, cancellationToken);
-            records.AddRange(page.Page.Records.Where(ErasedKeys.IsRecord).Select(ErasedKeys.ToBackup));
+            records.AddRange(ErasureRecords.In(page.Page.Records));
             if (page.Page.IsLast)
             {
                 await foreach (var events in OutboxBackup.ReadAsync(group, cancellationToken))
@@ -156,7 +156,7 @@ internal sealed class StateBackupFamily(
             }
 
             records.AddRange(await catalog.ToRecordsAsync(group.Id, existing, cancellationToken));
-            records.AddRange(existing.Where(ErasedKeys.IsRecord).Select(ErasedKeys.ToBackup));
+            records.AddRange(ErasureRecords.In(existing));
             yield return new BarrierViewPage(records, page.Index, page.IsLast)
             {
                 Metadata = HistoryStore.FindIn(existing),
@@ -165,7 +165,8 @@ internal sealed class StateBackupFamily(
     }
 
     /// <inheritdoc/>
-    protected override int SizeOf(RaftStateRecord record) => OutboxBackup.IsEvent(record) ? 0 : base.SizeOf(record);
+    protected override int SizeOf(RaftStateRecord record) =>
+        OutboxBackup.IsEvent(record) || FamilyMetadata.IsMetadata(record.GrainId) ? 0 : base.SizeOf(record);
 
     /// <inheritdoc/>
     protected override Task PrepareAsync(CancellationToken cancellationToken) => indexes.DefineAsync(cancellationToken);

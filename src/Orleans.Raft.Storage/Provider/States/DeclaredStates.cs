@@ -58,6 +58,35 @@ internal static class DeclaredStates
     }
 
     /// <summary>
+    /// The class of the transactional states that a grain gets from a factory; null if it has none. Only its fields
+    /// show them, and without their names. So they are recognized only if no other kind of state can have such a name.
+    /// </summary>
+    public static Type? UnnamedTransactionalOf(Type grainClass)
+    {
+        const BindingFlags Own =
+            BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+        var shown = StatesOf(grainClass).ToList();
+        var fields = BasesOf(grainClass).Prepend(grainClass).SelectMany(static type => type.GetFields(Own));
+        var unnamed = fields.Select(static one => one.FieldType).Where(IsUnnamed).Distinct().ToList();
+        return unnamed is [var only] && Is(only, typeof(ITransactionalState<>)) && !HasStateFactory(grainClass)
+            ? only.GenericTypeArguments[0]
+            : null;
+
+        bool IsUnnamed(Type field)
+        {
+            var isTransactional = Is(field, typeof(ITransactionalState<>));
+            return (isTransactional || Is(field, typeof(IPersistentState<>)))
+                && !shown.Exists(one =>
+                    one.IsTransactional == isTransactional && one.Type == field.GenericTypeArguments[0]
+                );
+        }
+    }
+
+    /// <summary>Whether a class shows a state of this name.</summary>
+    public static bool Shows(Type grainClass, string stateName) =>
+        Find(grainClass, stateName, provider: null) is not null || IsView(grainClass, stateName);
+
+    /// <summary>
     /// The kind of a state. It is persistent unless the class shows otherwise, because any grain can create a
     /// persistent state with a factory from its services.
     /// </summary>

@@ -1,85 +1,68 @@
-using System.Buffers.Binary;
-using System.Globalization;
-using System.Security.Cryptography;
-using Orleans.Raft.Storage.Records;
+using System.Text.Json;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.States;
 
-/// <summary>The grains that were erased, so that imports leave them out (docs/safety/data.md#erased-keys).</summary>
+/// <summary>The grains and streams of some erasures (docs/safety/data.md#erased-keys).</summary>
 /// <remarks>
-/// A key may itself be personal data, so only a salted hash of it is kept. Each erasure leaves one record in every
-/// provider, under the reserved grain type that listings skip. The record's key has the salt, the length of the prefix
-/// or 0 for one grain, and the hash. A provider's records share their salt, so a grain is looked up with one hash for
-/// each length that occurs.
+/// Each erasure leaves its <see cref="ErasureEntry"/> in every provider, as one of the <see cref="ErasureRecords"/>.
+/// Release 0.7.0 reads only the key of such a record, which has the entry's name.
 /// </remarks>
 internal sealed class ErasedKeys
 {
-    private const string StateName = "erased";
-    private const int HashBytes = 16;
-    private const int PageBytes = 64 << 10;
-
-    private static readonly StateRange Range = new(FamilyMetadata.Type, "erased/"u8.ToArray());
-
-    private readonly Dictionary<(Guid Salt, int Length), HashSet<Guid>> _hashes = [];
+    private readonly Dictionary<(Guid Salt, int Length), ILookup<Guid, ErasureEntry>> _grains;
+    private readonly Dictionary<Guid, HashSet<Guid>> _streams;
 
     // By slot; null until the groups have fences.
     private ulong[]? _fences;
 
-    public static ErasedKeys None { get; } = new();
-
-    /// <summary>Whether a record is one of these.</summary>
-    public static bool IsRecord(KeyedRecord item) => Range.Contains(item.Key.Span);
-
-    /// <summary>Such a record as a backup has it.</summary>
-    public static RaftStateRecord ToBackup(KeyedRecord item)
+    public ErasedKeys(IEnumerable<ErasureEntry> entries)
     {
-        RecordKey.TryParse(item.Key.Span, out var grain, out var name);
-        return new(grain, name, serializerId: default, item.Record.Payload);
+        Entries = [.. entries];
+        _grains = Entries
+            .GroupBy(static one => (one.Salt, one.Length))
+            .ToDictionary(static same => same.Key, static same => same.ToLookup(static one => one.Hash));
+        _streams = Entries
+            .GroupBy(static one => one.Salt)
+            .ToDictionary(
+                static same => same.Key,
+                static same => same.SelectMany(static one => one.Streams).ToHashSet()
+            );
     }
 
+    public static ErasedKeys None { get; } = new([]);
+
+    public IReadOnlyList<ErasureEntry> Entries { get; }
+
+    /// <summary>The entry in a record of a backup; null if it is another record.</summary>
+    public static ErasureEntry? EntryIn(RaftStateRecord record)
+    {
+        if (ErasureRecords.Entries.NameOf(record) is not { } name)
+        {
+            return null;
+        }
+
+        return ErasureEntry.FromName(name)
+            ?? JsonSerializer.Deserialize<ErasureEntry>(record.Payload.Span, JsonSerializerOptions.Web);
+    }
+
+    /// <summary>The entries that a provider has.</summary>
+    public static IAsyncEnumerable<ErasureEntry> ListAsync(GroupRouter router, CancellationToken cancellationToken) =>
+        ErasureRecords.Entries.ListAsync(router, cancellationToken).Select(static record => EntryIn(record)!);
+
+    /// <summary>Those of a provider, for an import.</summary>
     public static async Task<ErasedKeys> ReadAsync(GroupRouter router, CancellationToken cancellationToken)
     {
-        var erased = new ErasedKeys();
         var owners = await router.OwnersAsync(cancellationToken);
-        if (HasFences(owners))
-        {
-            erased._fences = await ErasureFence.ReadAsync(owners, cancellationToken);
-        }
-
-        await foreach (var (salt, length, hash) in await ListAsync(router, cancellationToken))
-        {
-            erased._hashes.TryAdd((salt, length), []);
-            erased._hashes[(salt, length)].Add(hash);
-        }
-
-        return erased;
+        var fences = HasFences(owners) ? await ErasureFence.ReadAsync(owners, cancellationToken) : null;
+        return new(await ListAsync(router, cancellationToken).ToListAsync(cancellationToken)) { _fences = fences };
     }
 
     /// <summary>Records an erasure, after which no import writes its grains. It may be repeated.</summary>
-    /// <param name="router">The provider's groups.</param>
-    /// <param name="type">The type of the one grain; null for all grains whose keys have a prefix.</param>
-    /// <param name="key">That grain's key, or the prefix.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    public static async Task AddAsync(
-        GroupRouter router,
-        GrainType? type,
-        byte[] key,
-        CancellationToken cancellationToken
-    )
+    public static async Task AddAsync(GroupRouter router, ErasureEntry entry, CancellationToken cancellationToken)
     {
-        var salt = await (await ListAsync(router, cancellationToken))
-            .Select(static one => (Guid?)one.Salt)
-            .FirstOrDefaultAsync(cancellationToken)
-            ?? Platform.Current.NewGuid();
-        var hash = HashOf(salt, type.GetValueOrDefault().AsSpan(), key);
-        var name = FormattableString.Invariant($"{StateName}/{salt:N}/{(type is null ? key.Length : 0)}/{hash:N}");
-        var id = new RaftStateId(GrainId.Create(FamilyMetadata.Type, name), StateName);
-        var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
-        var command = GrainCommand.Write(location, OperationIds.Next(), WritePrecondition.Absent, new byte[] { 1 });
-        var answer = await router.ProposeAsync(location, command, cancellationToken);
-        answer.Require(answer.Result is GrainResult.Written or GrainResult.Conflict, id, location);
+        await StoreAsync(router, entry, cancellationToken);
         var owners = await router.OwnersAsync(cancellationToken);
         if (HasFences(owners))
         {
@@ -87,51 +70,40 @@ internal sealed class ErasedKeys
         }
     }
 
+    /// <summary>Stores an entry. It replaces the same one only if it has the time of the deletion.</summary>
+    public static Task StoreAsync(GroupRouter router, ErasureEntry entry, CancellationToken cancellationToken) =>
+        ErasureRecords.Entries.PutAsync(
+            router,
+            entry.Name,
+            JsonSerializer.SerializeToUtf8Bytes(entry, JsonSerializerOptions.Web),
+            replaces: entry.Deleted is not null,
+            cancellationToken
+        );
+
+    /// <summary>Other entries, with the same fences.</summary>
+    public ErasedKeys With(IEnumerable<ErasureEntry> entries) => new(entries) { _fences = _fences };
+
     /// <summary>What a write must name if it was checked against these keys; null for nothing.</summary>
     public ulong? FenceOf(StateLocation location) => _fences?[location.Slot];
 
-    public bool Contains(GrainId grain)
-    {
-        var key = grain.Key.AsSpan();
-        foreach (var ((salt, length), hashes) in _hashes)
-        {
-            if (
-                length <= key.Length
-                && hashes.Contains(
-                    length == 0 ? HashOf(salt, grain.Type.AsSpan(), key) : HashOf(salt, [], key[..length])
-                )
-            )
-            {
-                return true;
-            }
-        }
+    public bool Contains(GrainId grain) => _grains.Count > 0 && Find(grain).Any();
 
-        return false;
-    }
+    public bool Contains(string provider, StreamId stream) =>
+        _streams.Any(one => one.Value.Count > 0 && one.Value.Contains(ErasureEntry.HashOf(one.Key, provider, stream)));
+
+    /// <summary>The erasures of a grain.</summary>
+    public IEnumerable<ErasureEntry> Find(GrainId grain) =>
+        from kind in _grains
+        where kind.Key.Length <= grain.Key.AsSpan().Length
+        from entry in kind.Value[HashOf(grain, kind.Key.Salt, kind.Key.Length)]
+        where entry.Types is null || entry.Types.Covers(grain.Type)
+        select entry;
+
+    private static Guid HashOf(GrainId grain, Guid salt, int length) =>
+        length == 0
+            ? ErasureEntry.HashOf(salt, grain.Type.AsSpan(), grain.Key.AsSpan())
+            : ErasureEntry.HashOf(salt, [], grain.Key.AsSpan()[..length]);
 
     private static bool HasFences(SlotOwners owners) =>
         owners.Family.Catalog.FeatureLevel >= FeatureLevels.ErasureFences;
-
-    private static Guid HashOf(Guid salt, ReadOnlySpan<byte> type, ReadOnlySpan<byte> key)
-    {
-        Span<byte> length = stackalloc byte[sizeof(int)];
-        BinaryPrimitives.WriteInt32LittleEndian(length, type.Length);
-        return new(SHA256.HashData([.. salt.ToByteArray(), .. length, .. type, .. key]).AsSpan(0, HashBytes));
-    }
-
-    private static async Task<IAsyncEnumerable<(Guid Salt, int Length, Guid Hash)>> ListAsync(
-        GroupRouter router,
-        CancellationToken cancellationToken
-    ) =>
-        Range
-            .ReadAsync(
-                await router.OwnersAsync(cancellationToken),
-                PageBytes,
-                RaftReadOptions.Linearizable,
-                cancellationToken
-            )
-            .Select(static found => $"{ToBackup(found.Item).GrainId.Key}".Split('/'))
-            .Select(static parts =>
-                (Guid.Parse(parts[1]), int.Parse(parts[2], CultureInfo.InvariantCulture), Guid.Parse(parts[3]))
-            );
 }

@@ -100,11 +100,11 @@ internal sealed class StateAccess(
 
     /// <summary>The transactions that a record of a backup shows to have committed.</summary>
     public IEnumerable<Guid> CommitsOf(RaftStateRecord record) =>
-        TryOpen(record) is (var type, var stored) ? type.CommitsOf(stored) : [];
+        TryOpen(record) is { } open ? open.Type.CommitsOf(open.Stored) : [];
 
     /// <summary>Whether a record of a backup has prepared changes.</summary>
     public bool HasPrepared(RaftStateRecord record) =>
-        TryOpen(record) is (var type, var stored) && type.PreparedOf(stored).Any();
+        TryOpen(record) is { } open && open.Type.PreparedOf(open.Stored).Any();
 
     /// <summary>
     /// Settles a record without its grain, as for a backup, whose transactions the grains have long forgotten. Returns
@@ -113,11 +113,11 @@ internal sealed class StateAccess(
     /// <param name="record">The record.</param>
     /// <param name="committed">The transactions that had committed.</param>
     public RaftStateRecord? Resolve(RaftStateRecord record, IReadOnlySet<Guid> committed) =>
-        TryOpen(record) is (var type, var stored) ? Resolve(record, type, stored, committed) : record;
+        TryOpen(record) is { } open ? Resolve(record, open.Type, open.Stored, committed) : record;
 
     /// <summary>What other grains need of a record, which is none of its values; null if they need nothing.</summary>
     public RaftStateRecord? KeepOnlyCommits(RaftStateRecord record) =>
-        TryOpen(record) is (var type, var stored) ? Replace(record, type, type.OnlyCommitsOf(stored)) : null;
+        TryOpen(record) is { } open ? Replace(record, open.Type, open.Type.OnlyCommitsOf(open.Stored)) : null;
 
     /// <summary>The same for the records of a listing, in their order. It leaves out those without a value.</summary>
     /// <inheritdoc cref="ReadAsync" path="/exception"/>

@@ -21,6 +21,8 @@ internal abstract class StoredClass
         [typeof(LogStateWithMetaData<>)] = typeof(LogClass<>),
     };
 
+    public abstract Type Type { get; }
+
     /// <summary>Whether it can hold values that may still abort.</summary>
     public virtual bool IsTransactional => false;
 
@@ -102,6 +104,8 @@ internal abstract class StoredClass
 internal abstract class StoredClass<TStored> : StoredClass
     where TStored : class, new()
 {
+    public override Type Type => typeof(TStored);
+
     public override object? Read(RaftStateRecord record) => record.GetStored<TStored>();
 
     public override SerializedState Write(object stored, StateSerializer serializer)

@@ -50,9 +50,17 @@ public sealed class BulkImportTests : IDisposable
             .GetRequiredKeyedService<IGrainStorage>("raft")
             .ClearStateAsync("s", IdOf("cart", 2), new GrainState<Cart> { ETag = cleared!.ETag });
         var router = _services.GetRequiredKeyedService<GroupRouter>("raft");
-        await ErasedKeys.AddAsync(router, GrainType.Create("cart"), "3"u8.ToArray(), default);
-        await ErasedKeys.AddAsync(router, GrainType.Create("other"), "5"u8.ToArray(), default);
-        await ErasedKeys.AddAsync(router, type: null, "4"u8.ToArray(), default);
+        await ErasedKeys.AddAsync(
+            router,
+            ErasureEntry.Of(Guid.Empty, GrainType.Create("cart"), "3"u8.ToArray()),
+            default
+        );
+        await ErasedKeys.AddAsync(
+            router,
+            ErasureEntry.Of(Guid.Empty, GrainType.Create("other"), "5"u8.ToArray()),
+            default
+        );
+        await ErasedKeys.AddAsync(router, ErasureEntry.Of(Guid.Empty, type: null, "4"u8.ToArray()), default);
 
         var skipped = new List<RaftSkippedState>();
         var options = new RaftImportOptions { DryRun = isDryRun, OnSkipped = skipped.Add };
@@ -84,11 +92,31 @@ public sealed class BulkImportTests : IDisposable
 
             // The first chunk is written, so the import has read the erased keys.
             await Until.AsyncTrue(async () => await Catalog.ExportAsync().CountAsync(), static count => count == 1024);
-            await ErasedKeys.AddAsync(router, type: null, "77"u8.ToArray(), default);
+            await ErasedKeys.AddAsync(router, ErasureEntry.Of(Guid.Empty, type: null, "77"u8.ToArray()), default);
             await foreach (var row in CartsOf("cart", Enumerable.Range(7650, 100)))
             {
                 yield return row;
             }
+        }
+    }
+
+    // An entry without an id and a time is as release 0.7.0 has left it.
+    [Fact]
+    public async Task An_undated_erasure_applies_only_to_the_backups_that_lack_it()
+    {
+        using var before = new MemoryStream();
+        using var after = new MemoryStream();
+        await Catalog.ImportAsync("s", CartsOf("cart", [1, 2]));
+        await Catalog.BackupAsync(before);
+        var router = _services.GetRequiredKeyedService<GroupRouter>("raft");
+        await ErasedKeys.AddAsync(router, ErasureEntry.Of(Guid.Empty, type: null, "1"u8.ToArray()), default);
+        await Catalog.BackupAsync(after);
+
+        foreach (var (backup, written) in new[] { (before, 1), (after, 2) })
+        {
+            backup.Position = 0;
+            var counts = await Catalog.RestoreAsync(backup, RaftImportMode.Replace);
+            Assert.Equal((written, 2 - written), (counts.Written, counts.Erased));
         }
     }
 
