@@ -6,6 +6,7 @@ using Orleans.Journaling.Json;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
+using Orleans.Serialization.TypeSystem;
 using Orleans.Streams;
 using Xunit;
 
@@ -44,6 +45,20 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
     }
 
     [Fact]
+    public async Task A_member_of_the_type_object_brings_only_the_classes_that_it_has_held()
+    {
+        var streams = Services.GetRequiredKeyedService<IStreamProvider>("events");
+        await streams.GetStream<Notice>("notices", "ann").OnNextAsync(new(new Refund()));
+
+        Assert.Contains($"{typeof(Refund)}.Cents", await RefusalIfStoredAsAsync(typeof(Refund), key: "0:7"));
+        var notice = Release.Unlisted.OfEvent(Services.GetRequiredService<TypeConverter>().Format(typeof(Notice)))!;
+        Assert.Equal(
+            [$"{typeof(Notice)}", "System.Object"],
+            Release.LayoutOf(notice, notice.Serializer!.Id)!.Types.Keys
+        );
+    }
+
+    [Fact]
     public async Task The_class_in_a_durable_collection_must_keep_its_names()
     {
         var refusal = await RefusalIfStoredAsAsync(typeof(Saving), key: "amount");
@@ -66,10 +81,15 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
         var layout = Assert.Single(kind.AllLayouts);
         var own = layout.Types[$"{type}"];
         layout.Types[$"{type}"] = own with { Members = [Assert.Single(own.AllMembers) with { Key = key }] };
-        var earlier = history.With(kind with { Layouts = [layout.Tagged()] });
+        var other = layout.Tagged();
+
+        // A rollback may have the id of the running release.
+        var later = history.With(kind with { Layouts = [layout, other with { Parent = layout.Tag }] });
+        Assert.NotNull((await Release.CheckAsync(later, writer, StateSearch.Blind, isRunning: true)).Refusal);
+        var earlier = history.With(kind with { Layouts = [other] });
         return (await Release.CheckAsync(earlier, writer, StateSearch.Blind)).Refusal;
 
-        bool IsOwn(KindHistory one) => one.StateName == OpenedKinds.NameOf(type);
+        bool IsOwn(KindHistory one) => one.AllLayouts.Any(recorded => recorded.Class == $"{type}");
     }
 
     public sealed class Shared : IAsyncLifetime
@@ -104,6 +124,16 @@ public sealed class Debit
     [Id(0)]
     public int Cents { get; set; }
 }
+
+[GenerateSerializer]
+public sealed class Refund
+{
+    [Id(0)]
+    public int Cents { get; set; }
+}
+
+[GenerateSerializer]
+public sealed record Notice(object Content);
 
 public sealed class Saving
 {

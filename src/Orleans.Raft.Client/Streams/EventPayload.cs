@@ -19,10 +19,11 @@ internal readonly record struct EventPayload(int Count, ReadOnlyMemory<byte> Con
     /// <summary>Serializes events, of which there must be at least one.</summary>
     public static byte[] Encode(Serializer serializer, object?[] events, Dictionary<string, object>? requestContext)
     {
-        EventReader.ServicesOf(serializer).GetService<IStoredClasses>()?.RecordEvents(events);
         requestContext = DeliveryContext.Without(requestContext);
         var context = requestContext is { Count: > 0 } ? serializer.SerializeToArray(requestContext) : [];
-        return new EventPayload(events.Length, context, serializer.SerializeToArray(events)).Encode();
+        var serialized = serializer.SerializeToArray(events);
+        EventReader.ServicesOf(serializer).GetService<IStoredClasses>()?.RecordEvents(serialized);
+        return new EventPayload(events.Length, context, serialized).Encode();
     }
 
     public byte[] Encode()

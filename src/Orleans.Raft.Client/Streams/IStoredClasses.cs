@@ -8,10 +8,7 @@ namespace Orleans.Raft;
 /// </summary>
 internal interface IStoredClasses
 {
-    /// <summary>Notes the classes of events that are stored. It does not wait.</summary>
-    void RecordEvents(ReadOnlySpan<object?> events);
-
-    /// <summary>The same for serialized events.</summary>
+    /// <summary>Notes the classes that serialized events name. It does not wait.</summary>
     void RecordEvents(ReadOnlyMemory<byte> events);
 
     /// <summary>Completes when this silo's release has been compared with the earlier ones.</summary>

@@ -114,7 +114,7 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
             }
 
             var events = EventReader.ReadEvents(_serializer, bytes);
-            EventReader.ServicesOf(_serializer).GetService<IStoredClasses>()?.RecordEvents(events);
+            EventReader.ServicesOf(_serializer).GetService<IStoredClasses>()?.RecordEvents(bytes);
             for (var place = first; place <= last && place < events.Length; place++)
             {
                 // As with Orleans' own providers, a subscriber gets only the events of its type.

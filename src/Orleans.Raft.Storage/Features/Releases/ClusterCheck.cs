@@ -32,6 +32,7 @@ internal sealed partial class ClusterCheck(
     // What the start has not found is not searched for again.
     private readonly HashSet<SerializerId> _unneeded = [];
     private StateSearch? _search;
+    private bool _hasListedTypes;
 
     public KindMetadataStore Metadata => field ??= new(_host);
 
@@ -74,12 +75,14 @@ internal sealed partial class ClusterCheck(
         var search = seesStates
             ? _search = new(kind => ListAsync(kind, writer, cancellationToken), _search)
             : StateSearch.Blind;
-        if (seesStates && !isRunning && release.Opened.DependOnArguments)
+        if (seesStates && !_hasListedTypes && release.Opened.DependOnArguments)
         {
             await foreach (var type in _store.ListTypesAsync(cancellationToken))
             {
                 release.Opened.AddKindsOf(type);
             }
+
+            _hasListedTypes = true;
         }
 
         var check = CheckClasses(writer, await release.CheckAsync(history, writer, search, isRunning));

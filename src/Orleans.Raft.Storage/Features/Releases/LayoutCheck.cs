@@ -62,7 +62,9 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
     private async Task CompareAsync(ReleaseCheck check, LayoutFamily family, List<StateLayout> layouts)
     {
         var id = new SerializerId(family.Own.Serializer);
-        var isRestart = isRunning && family.IsRecorded;
+
+        // The id of a release does not cover unlisted kinds, and no read would notice a rollback of one.
+        var isRestart = isRunning && (kind.Serializer is null ? family.IsRecorded : family.IsLatest);
         var open = new Dictionary<uint, Dictionary<string, Change>>();
         foreach (var other in family.Others)
         {

@@ -29,7 +29,8 @@ internal sealed class OpenedKinds(
     IServiceProvider services
 )
 {
-    private const char Mark = '*';
+    /// <summary>Begins the name of a class where a state's name would be.</summary>
+    public const char Mark = '*';
 
     private readonly ConcurrentDictionary<(GrainType, Type), DeclaredKind?> _used = new();
     private readonly CachedTypeResolver _types = new();

@@ -129,7 +129,7 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         }
 
         await release.Serializers.WriteGate.PassAsync(cancellationToken);
-        if (kind.IsOpened)
+        if (kind.IsOpened && !IsKnownToBeRecorded(kind, serializer))
         {
             await Recorder.RecordAsync(kind, serializer, cancellationToken);
         }
@@ -260,6 +260,10 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
 
     private DeclaredKind? KindOf(RaftStateId id, Type stored) =>
         Kinds.GetValueOrDefault((id.GrainId.Type, id.StateName)) ?? Opened?.Find(id.GrainId.Type, stored);
+
+    // Until the write gate opens, the view may have layouts that are not stored yet. Only declared kinds close it.
+    private bool IsKnownToBeRecorded(DeclaredKind kind, SerializerId serializer) =>
+        Kinds.Count > 0 && ViewOf(kind).FamilyOf(serializer) is not { IsRecorded: false };
 
     private KindView ViewOf(DeclaredKind kind)
     {

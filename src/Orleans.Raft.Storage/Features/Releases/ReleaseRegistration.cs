@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Hosting;
-using Orleans.Serialization.TypeSystem;
 
 namespace Orleans.Raft.Storage.Releases;
 
@@ -27,7 +26,7 @@ internal static class ReleaseRegistration
         services.TryAddSingleton<IStoredClasses>(static silo =>
         {
             var parts = new ProviderParts(silo, GuardedProvider.FirstOf(silo)!);
-            return new StoredClasses(parts.Own<Release>(), parts.Own<PayloadGuard>(), parts.Shared<TypeConverter>());
+            return new StoredClasses(parts.Own<Release>(), parts.Own<PayloadGuard>());
         });
         services.AddSingleton<IServiceGate>(silo => silo.GetRequiredKeyedService<ReleaseGuard>(name));
     }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
+using Orleans.Serialization.TypeSystem;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Releases;
@@ -39,7 +40,10 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
     /// <summary>The same for the contents of journals.</summary>
     public const string Journals = "orleans-raft-journals";
 
-    private readonly ConcurrentDictionary<Type, DeclaredKind?> _events = new();
+    // A client may send any number of names.
+    private const int MaxNames = 10_000;
+
+    private readonly ConcurrentDictionary<string, DeclaredKind?> _events = new(StringComparer.Ordinal);
 
     /// <summary>The kinds that the grain classes show.</summary>
     public DeclaredKind[] Shown =>
@@ -66,9 +70,26 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
             _ => Binary,
         };
 
-    /// <summary>Null if the class has nothing of the application.</summary>
-    public DeclaredKind? OfEvent(Type type) =>
-        _events.GetOrAdd(type, static (one, self) => Create(Events, one, self.Binary), this);
+    /// <summary>
+    /// The kind of a name in serialized events, which a renamed class keeps as its alias. Null if this silo lacks the
+    /// class, or if that has nothing of the application.
+    /// </summary>
+    public DeclaredKind? OfEvent(string name)
+    {
+        if (_events.TryGetValue(name, out var kind))
+        {
+            return kind;
+        }
+
+        var type = EventReader.TryResolve(services.GetRequiredService<TypeConverter>(), name);
+        kind = type is null ? null : Create(Events, $"{OpenedKinds.Mark}{name}", type, Binary);
+        if (_events.Count < MaxNames)
+        {
+            _events[name] = kind;
+        }
+
+        return kind;
+    }
 
     /// <summary>The kinds that this release shows, and the recorded ones whose classes it has.</summary>
     public IEnumerable<DeclaredKind> In(ReleaseHistory history)
@@ -76,7 +97,7 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
         var kinds = Shown.ToList();
         foreach (var recorded in history.Kinds.Where(static one => one.GrainType == Events))
         {
-            if (release.Opened.ClassOf(recorded.Name) is { } type && OfEvent(type) is { } kind)
+            if (OfEvent(recorded.StateName[1..]) is { } kind)
             {
                 kinds.Add(kind);
             }
@@ -107,9 +128,9 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
         return collections.Concat(states).SelectMany(static one => one.GenericTypeArguments);
     }
 
-    private static DeclaredKind? Create(string holder, Type type, KindSerializer? serializer) =>
+    private static DeclaredKind? Create(string holder, string name, Type type, KindSerializer? serializer) =>
         serializer is not null && !type.ContainsGenericParameters && HasOwnClass(type)
-            ? new(GrainType.Create(holder), OpenedKinds.NameOf(type), type) { Serializer = serializer }
+            ? new(GrainType.Create(holder), name, type) { Serializer = serializer }
             : null;
 
     private static bool HasOwnClass(Type type) =>
@@ -117,5 +138,5 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
             ? HasOwnClass(type.GetElementType()!)
             : StateShapes.MayBeStored(type) || type.GenericTypeArguments.Any(HasOwnClass);
 
-    private DeclaredKind? OfJournal(Type type) => Create(Journals, type, Journal);
+    private DeclaredKind? OfJournal(Type type) => Create(Journals, OpenedKinds.NameOf(type), type, Journal);
 }

@@ -78,7 +78,14 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
 
     public StateLayout LayoutOf(DeclaredKind kind, uint serializerId)
     {
-        var (root, types) = Reach(kind.Stored, static type => type.Named);
+        // Any class fits into a member of the type object. Those that an event really has there are kinds of their own.
+        var omitsAny = kind.Serializer is not null;
+        var (root, types) = Reach(kind.Stored, type => omitsAny && type.Runtime == typeof(object) ? [] : type.Named);
+        if (omitsAny && types.TryGetValue(StateShapes.NameOf(typeof(object)), out var any))
+        {
+            types[StateShapes.NameOf(typeof(object))] = any with { Subclasses = null };
+        }
+
         return new StateLayout(StateShapes.NameOf(kind.Class), serializerId, kind.Wrapper, root, types)
         {
             Resolve = ResolveOrGiveUp,
@@ -99,7 +106,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     /// <summary>Whether the types alone show that each value of a member is read as it was written.</summary>
     public bool IsExact(Type declared) =>
         _exact.GetOrAdd(declared, one =>
-            Reach(one, static type => type.IsExact ? type.Named : []).Types.Values.All(static type => type.IsExact)
+            Reach(one, PartsThatMustBeExact).Types.Values.All(static type => type.IsExact)
         );
 
     /// <summary>Which fields of a class are stored; null if it is not stored by its members.</summary>
@@ -353,6 +360,15 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             return (name, types);
         }
     }
+
+    // The collections that can stand for a list are stored with all that they have, if their elements are.
+    private static IEnumerable<string> PartsThatMustBeExact(TypeLayout type) =>
+        type switch
+        {
+            { IsExact: false } => [],
+            { Form: TypeLayout.List } => type.AllMembers.Select(static one => one.Type),
+            _ => type.Named,
+        };
 
     // No remedy helps with a type that a team can't edit. Its values are read back, like all that may be lost.
     private static TypeLayout Completed(TypeLayout layout, Type type) =>

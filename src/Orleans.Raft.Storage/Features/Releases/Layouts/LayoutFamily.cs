@@ -46,6 +46,9 @@ internal sealed class LayoutFamily
 
     public bool IsRecorded { get; }
 
+    /// <summary>Whether no other layout has started since this one.</summary>
+    public bool IsLatest => _recorded.LastOrDefault()?.Tag == Own.Tag;
+
     public StateLayout[] Others { get; }
 
     public StateLayout? Find(uint tag) => Array.Find(_recorded, one => one.Tag == tag);
