@@ -15,7 +15,6 @@ internal sealed class ErasureRoutes : IAdminRoutes
     /// <summary>The kind of the job.</summary>
     public const string Kind = "erase";
 
-    private const string Confirmation = "erase";
     private const int ShownGrains = 5;
 
     public IEnumerable<AdminRoute> Routes =>
@@ -93,7 +92,7 @@ internal sealed class ErasureRoutes : IAdminRoutes
         {
             Items = items,
             Description = string.Join(' ', sentences) + await DescribeIntegerKeysAsync(call),
-            Confirmation,
+            Confirmation = ConfirmationOf(erasure),
         };
 
         void Keep(GrainId grain)
@@ -109,9 +108,10 @@ internal sealed class ErasureRoutes : IAdminRoutes
     {
         var (erasure, _) = await ErasureOfAsync(call);
         var erasures = ServiceOf(call);
-        if (call.Optional("confirmation") != Confirmation)
+        var confirmation = ConfirmationOf(erasure);
+        if (call.Optional("confirmation") != confirmation)
         {
-            throw new AdminException(400, $"An erasure can't be undone. Confirm it with confirmation={Confirmation}.");
+            throw new AdminException(400, $"An erasure can't be undone. Confirm it with confirmation={confirmation}.");
         }
 
         return call.StartJob(Kind, "Erase grains", async job =>
@@ -124,6 +124,9 @@ internal sealed class ErasureRoutes : IAdminRoutes
             job.Conclude(Describe(receipt));
         });
     }
+
+    // A silo of 0.7.0 ignores the types, and would erase all. It rejects the second word.
+    private static string ConfirmationOf(RaftErasure erasure) => erasure.Target.Types is null ? "erase" : "erase-types";
 
     // A tenant's own grain often has the key "tenant-7", and the others "tenant-7/…".
     private static async Task<GrainId?> FindMissedAsync(AdminCall call, ErasureTarget target)

@@ -134,7 +134,11 @@ internal sealed class EraseCommand : IRemoteCommand
             plan.Text("description"),
             "It can't be canceled, and imports and restores will leave these grains out."
         );
-        var starting = session.Client.PostAsync("erasures", [.. choice, ("confirmation", plan.Text("confirmation"))]);
+
+        // Not the plan's word: a silo that does not know of types must reject this one.
+        var namesTypes = session.Get(_onlyTypes) is [_, ..] || session.Get(_keepTypes) is [_, ..];
+        var confirmation = namesTypes ? "erase-types" : "erase";
+        var starting = session.Client.PostAsync("erasures", [.. choice, ("confirmation", confirmation)]);
         if (session.Get(commands.NoWait))
         {
             return await session.RunJobAsync(starting);

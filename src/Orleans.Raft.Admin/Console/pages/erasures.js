@@ -49,11 +49,12 @@ export function erase(view, { title, fields }, given = {}) {
     then: () => confirm(view, {
       title: 'Erase for good?',
       text: [visible(plan.description), 'It can’t be canceled once it has begun. Each silo rewrites its files.'],
-      phrase: plan.confirmation,
+      phrase: 'erase',
       verb: 'Erase',
       isDangerous: true,
       run: async () => {
-        id = await begin({ ...choice, confirmation: plan.confirmation });
+        // Not the plan's word: a silo that does not know of types must reject this one.
+        id = await begin({ ...choice, confirmation: choice.keepTypes || choice.onlyTypes ? 'erase-types' : 'erase' });
         return { message: 'The erasure has begun.' };
       },
       then: () => { location.hash = href('erasures', { id }); },
