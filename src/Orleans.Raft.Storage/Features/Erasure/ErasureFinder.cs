@@ -101,7 +101,9 @@ internal sealed class ErasureFinder(ErasedItems items, IServiceProvider services
         foreach (var sink in new[] { source, Silo.Sink }.OfType<IRaftBackupSink>().Distinct())
         {
             var folders = await ListAsync(sink, known, cancellationToken);
-            known.HasList |= folders.Length > 0;
+
+            // This silo's own place may have only the erasures of another cluster.
+            known.HasList |= folders.Length > 0 && sink == (source ?? sink);
             foreach (var folder in folders.Where(name => ErasureFolder.IsSince(name, since)))
             {
                 var listed = await ErasureList.ReadAsync(sink, folder, cancellationToken);
@@ -110,6 +112,7 @@ internal sealed class ErasureFinder(ErasedItems items, IServiceProvider services
                     && (listed.Entry.ServiceId == serviceId || listed.Entry.ServiceId == Silo.ServiceId)
                 )
                 {
+                    known.HasList |= listed.Entry.ServiceId == serviceId;
                     known.Add(listed.Entry);
                     known.Receipts[listed.Receipt.Id] = listed.Receipt;
                 }
