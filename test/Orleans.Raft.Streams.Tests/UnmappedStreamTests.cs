@@ -54,7 +54,8 @@ public sealed class UnmappedStreamTests : IAsyncLifetime
         var queues = _silo.Queues(Events);
         var payload = EventPayload.Encode(_silo.Services.GetRequiredService<Serializer>(), ["stored"], null);
         var entry = queues.EntryOf(_silo.Stream("by-guid").StreamId, payload);
-        Assert.True(await queues.Found[0].AddAsync(QueueCommandKind.Append, entry, usesReserve: false, default));
+        var queue = (await queues.FindAsync(default))[0];
+        Assert.True(await queue.AddAsync(QueueCommandKind.Append, entry, usesReserve: false, default));
         await _silo.PublishAsync("implicit-behind", ["0"]);
         await _silo.Inboxes["implicit-behind"].ExpectAsync("0");
         await explicitOne.ExpectAsync("stored");
@@ -62,7 +63,7 @@ public sealed class UnmappedStreamTests : IAsyncLifetime
         var failing = await UntilFailingAsync("does not fit the grain type guidkeyed");
         Assert.Equal(2, (await Streams.ListSubscriptionsAsync(failing.Stream)).Count);
         await Streams.ParkAsync(failing.Id);
-        await _silo.UntilQueueAsync(Events, static queue => queue is { Lag: 0, Failing: 0, DeadLetters: 1 });
+        await _silo.UntilQueueAsync(Events, static report => report is { Lag: 0, Failing: 0, DeadLetters: 1 });
         Assert.Empty(_silo.Inboxes["by-guid"].Events);
     }
 
