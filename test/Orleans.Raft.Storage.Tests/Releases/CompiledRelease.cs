@@ -212,6 +212,7 @@ internal sealed class Deployments(int number, char serializer)
                     is System.Text.Json.JsonException
                         or Newtonsoft.Json.JsonException
                         or InvalidCastException
+                        or ArgumentException
             )
         {
             // The payload can't be read, which fails a write too.

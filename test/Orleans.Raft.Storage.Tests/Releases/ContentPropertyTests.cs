@@ -73,7 +73,9 @@ public sealed class ContentPropertyTests
             {
                 var text = new StringBuilder();
                 compiled.Call(number, "Show", get(), text, 0);
-                return string.Concat($"{text}".Select(static one => char.IsAscii(one) ? $"{one}" : $"<{(int)one:x}>"));
+
+                // Half a surrogate pair may become U+FFFD.
+                return string.Concat($"{text}".EnumerateRunes());
             }
             catch (Exception exception)
             {
@@ -89,7 +91,7 @@ public sealed class ContentPropertyTests
                 [2] {{numbers}} First {;} [3] {{numbers}} Second {;} [4] S Parent {;} }
             public static class T {
                 public static S Make(string key, string text, int depth, int shape) {
-                    var root = new S { Tags = new() { [key] = text, ["lang"] = "en" }, First = new([1]), Second = new([2]) };
+                    var root = new S { Tags = new() { [key] = text, ["half \ufffd"] = "en" }, First = new([1]), Second = new([2]) };
                     if (shape == 0) root.Second = root.First;
                     if (shape == 2) root.Tags = null;
                     for (var last = root; depth-- > 0; last = last.Replies[0])

@@ -247,12 +247,12 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     private static string ContentRemedyOf(StateSerializer writer) =>
         writer.Serializer switch
         {
-            JsonGrainStorageSerializer => "Orleans' JSON can't store more than 64 levels, keys such as $type or $id, a "
-                + "text that looks like a date in a member of the type object, or half a surrogate pair. "
+            JsonGrainStorageSerializer => "Orleans' JSON can't store more than 64 levels, keys such as $type or $id, "
+                + "or a text that looks like a date in a member of the type object. "
                 + "Reject such input, or use the binary serializer.",
-            OrleansGrainStorageSerializer => "A text must not have half a surrogate pair, and two members must not "
-                + "share a Stack<T>.",
-            _ => "A text must not have half a surrogate pair.",
+            OrleansGrainStorageSerializer => "Two members must not share a Stack<T>, and two keys must differ in more "
+                + "than half a surrogate pair.",
+            _ => "Two keys must differ in more than half a surrogate pair.",
         };
 
     private static string HowToAccept(Change[] changes) =>

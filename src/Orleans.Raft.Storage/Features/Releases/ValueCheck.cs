@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Reflection;
+using System.Text;
 using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Releases;
@@ -20,7 +21,7 @@ internal sealed class ValueCheck(Contract? contract, ICollection<string> transie
     private readonly ConcurrentDictionary<string, Leeway> _leeway = new();
     private readonly ConcurrentDictionary<Type, bool> _explored = new();
 
-    // What UTF-8 has in place of half a surrogate pair.
+    // What UTF-8 has in place of half a surrogate pair. It can make two keys of a dictionary the same.
     private static ReadOnlySpan<byte> ReplacedCharacter => "\uFFFD"u8;
 
     /// <summary>The members that a write would lose or change, each with its path; null if there are none.</summary>
@@ -54,6 +55,9 @@ internal sealed class ValueCheck(Contract? contract, ICollection<string> transie
     public bool IsOnPurpose(string member, object? original, object? copy) =>
         _leeway.GetValueOrDefault(member) switch
         {
+            // Half a surrogate pair is no character, and becomes U+FFFD as in any grain call.
+            _ when original is string text && Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text)).Equals(copy) =>
+                true,
             Leeway.Upgraded => original is null || copy is null || original.GetType() == copy.GetType(),
             Leeway.Filled => original is null || InitialValues.IsDefault(original, original.GetType()),
             _ => false,
