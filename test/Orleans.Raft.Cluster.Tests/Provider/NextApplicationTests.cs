@@ -77,7 +77,10 @@ public sealed class NextApplicationTests : ReleaseScene
     {
         var grain = GrainId.Create(Purse, GrainIdKeyExtensions.CreateIntegerKey(1));
         await StartAsync(Build.Unsampled | Build.Json, 0);
-        await Storage().WriteStateAsync("opened", grain, new GrainState<PurseClass>(new() { Cents = 500 }));
+
+        // A class of the application would get samples.
+        var call = Guid.CreateVersion7();
+        await Storage().WriteStateAsync("opened", grain, new GrainState<RecentCalls>(new() { Ids = [call] }));
         await UntilWritersAsync(areRecorded: true);
         await Silos.StopAsync(0);
         var refusal = await RefusalAsync(Build.Unsampled, 0);
@@ -85,9 +88,9 @@ public sealed class NextApplicationTests : ReleaseScene
         Assert.Contains("add \"purse@", refusal);
 
         await StartAsync(Build.Unsampled | Build.Json, 0);
-        var state = new GrainState<PurseClass>();
+        var state = new GrainState<RecentCalls>();
         await Storage().ReadStateAsync("opened", grain, state);
-        Assert.Equal(500, state.State?.Cents);
+        Assert.Equal([call], state.State!.Ids);
         await Storage().ClearStateAsync("opened", grain, state);
         await Silos.StopAsync(0);
         await StartAsync(Build.Unsampled, 0);
