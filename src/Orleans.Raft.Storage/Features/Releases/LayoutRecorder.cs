@@ -49,8 +49,8 @@ internal sealed partial class LayoutRecorder(
     {
         try
         {
-            // A release that is yet to be refused must leave no trace.
-            await release.Serializers.Gate.PassAsync(CancellationToken.None);
+            // The release itself is recorded first, so one that is refused leaves no trace.
+            await release.Serializers.WriteGate.PassAsync(CancellationToken.None);
             await new HistoryStore(router).ChangeAsync(WithLayout, CancellationToken.None);
             await refresh(CancellationToken.None);
         }

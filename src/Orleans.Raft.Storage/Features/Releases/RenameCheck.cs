@@ -52,7 +52,8 @@ internal sealed class RenameCheck(Release release)
     )
     {
         var fresh = release.Kinds.Where(one => !history.Has(one.Name)).ToList();
-        foreach (var name in previous.Except(release.Kinds.Select(static one => one.Name)))
+        var declared = previous.Where(static one => !OpenedKinds.Includes(one));
+        foreach (var name in declared.Except(release.Kinds.Select(static one => one.Name)))
         {
             var lost = history.Of(name);
             var moved = release.AllKinds.FirstOrDefault(one => one.Kind.Name == name);
