@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Journaling;
@@ -22,6 +23,7 @@ public sealed class ErasedRestoreTests : IAsyncLifetime
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raft-erased-");
     private readonly string _url = $"http://127.0.0.1:{LoopbackPorts.Take(1)[0]}";
+    private readonly Cluster.Tests.WarningLines _log = new(LogLevel.Information);
     private JournalSilo _silo = null!;
 
     private string Place => Path.Combine(_folder.FullName, "backups");
@@ -89,6 +91,15 @@ public sealed class ErasedRestoreTests : IAsyncLifetime
         static bool HasAllEvents(string found) => found.Contains("events 5", StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task The_restore_of_a_provider_says_that_it_has_found_no_list()
+    {
+        await Grains.GetGrain<IPurseGrain>(Eve).LabelAsync("kept");
+        await RestoreStatesAsync(await Backups.CreateAsync("only"));
+
+        Assert.Contains(_log.Lines, static line => line.Contains("repeats 0 erasures. It could not be checked"));
+    }
+
     private static RaftErasure ErasureOf(string prefix, string key) =>
         RaftErasure.OfKeyPrefix(prefix).WithStream("events", StreamId.Create("mail", key));
 
@@ -100,6 +111,9 @@ public sealed class ErasedRestoreTests : IAsyncLifetime
             More = silo =>
             {
                 People.AddTo(silo.UseJsonJournalFormat(LedgerJson.Default).UseRaftDurableJobs());
+                silo.Services.AddLogging(logging =>
+                    logging.AddProvider(_log).AddFilter<Cluster.Tests.WarningLines>(null, LogLevel.Information)
+                );
                 silo.ConfigureRaftBackups(backups =>
                     (backups.Directory, backups.WaitForRestore) = (Place, waitsForRestore)
                 );
@@ -133,6 +147,7 @@ public sealed class ErasedRestoreTests : IAsyncLifetime
         await Grains.GetGrain<IPurseGrain>("payee").LabelAsync("spent");
         Assert.Equal(3, (await RestoreStatesAsync(backup)).Erased);
         Assert.Equal(("paid", null), (await LabelOfAsync("payee"), await LabelOfAsync(Alice)));
+        Assert.Contains($"The restore of the provider '{People.Provider}' repeats 1 erasures. ", _log.Lines);
     }
 
     private async Task<RaftImportProgress> RestoreStatesAsync(RaftBackup backup)

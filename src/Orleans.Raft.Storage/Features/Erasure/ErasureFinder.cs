@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
 
@@ -50,7 +51,7 @@ internal sealed class KnownErasures
 /// Finds the erasures that concern a backup (docs/safety/data.md#repeated-erasures). It reads the
 /// <see cref="ErasureList"/> beside the backup and in this silo's own place, and the entries of the running cluster.
 /// </summary>
-internal sealed class ErasureFinder(ErasedItems items, IServiceProvider services) : IErasureFinder
+internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider services) : IErasureFinder
 {
     private static readonly TimeSpan ListingLimit = TimeSpan.FromSeconds(30);
 
@@ -82,6 +83,26 @@ internal sealed class ErasureFinder(ErasedItems items, IServiceProvider services
         }
 
         return new RepeatedErasures(known, known.After(backup.Time, inBackup.Contains), groups, services);
+    }
+
+    /// <summary>The erasures that the restore of one provider must repeat. It logs how many, and any doubt.</summary>
+    /// <param name="provider">Its name.</param>
+    /// <param name="since">No earlier erasure concerns the file.</param>
+    /// <param name="isLater">Whether an erasure came after the file.</param>
+    /// <param name="cancellationToken">Ends the search.</param>
+    public async Task<ErasureEntry[]> FindForProviderAsync(
+        string provider,
+        DateTimeOffset since,
+        Func<ErasureEntry, bool> isLater,
+        CancellationToken cancellationToken
+    )
+    {
+        var known = await ReadListsAsync(source: null, serviceId: null, since, cancellationToken);
+        await AddOwnAsync(known, name => name == provider, cancellationToken);
+        ErasureEntry[] later = [.. known.Entries.Where(isLater)];
+        var level = known.Warning is null ? LogLevel.Information : LogLevel.Warning;
+        LogRepeats(Silo.Logger, level, provider, later.Length, known.Warning ?? "");
+        return later;
     }
 
     /// <summary>The listed erasures from a time on.</summary>
@@ -163,4 +184,7 @@ internal sealed class ErasureFinder(ErasedItems items, IServiceProvider services
             return [];
         }
     }
+
+    [LoggerMessage(EventId = 28, Message = "The restore of the provider '{Name}' repeats {Count} erasures. {Warning}")]
+    private static partial void LogRepeats(ILogger logger, LogLevel level, string name, int count, string warning);
 }

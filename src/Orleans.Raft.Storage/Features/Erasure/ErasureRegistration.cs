@@ -29,19 +29,16 @@ internal static class ErasureRegistration
         });
     }
 
-    /// <summary>The erasures from a time on in a silo's place for backups; none outside a cluster.</summary>
-    public static async Task<ErasureEntry[]> ReadListedAsync(
+    /// <summary>See <see cref="ErasureFinder.FindForProviderAsync"/>; none outside a cluster.</summary>
+    public static Task<ErasureEntry[]> FindForRestoreAsync(
         IServiceProvider silo,
+        string provider,
         DateTimeOffset since,
+        Func<ErasureEntry, bool> isLater,
         CancellationToken cancellationToken
-    )
-    {
-        if (ClusterMetadataStore.Of(silo) is null)
-        {
-            return [];
-        }
-
-        var finder = silo.GetRequiredService<ErasureFinder>();
-        return [.. (await finder.ReadListsAsync(source: null, serviceId: null, since, cancellationToken)).Entries];
-    }
+    ) =>
+        ClusterMetadataStore.Of(silo) is null
+            ? Task.FromResult<ErasureEntry[]>([])
+            : silo.GetRequiredService<ErasureFinder>()
+                .FindForProviderAsync(provider, since, isLater, cancellationToken);
 }

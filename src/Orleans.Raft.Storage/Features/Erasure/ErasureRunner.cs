@@ -204,7 +204,9 @@ internal sealed partial class ErasureRunner(
 
         deactivate.GrainTypes.AddRange(target.Types?.Names ?? []);
         deactivate.KeepsTypes = target.Types is { AreKept: true };
-        for (var pass = 1; ; pass++)
+
+        // The erasure that follows a restore has no grains. A provider that is being moved could not be searched.
+        for (var pass = 1; !target.IsNone; pass++)
         {
             await peers.RunAsync(raft.Peers.Running.Union([raft.Silo]), deactivate, stopping);
             if (await items.DeleteAsync(target, stopping) == 0)

@@ -49,7 +49,14 @@ internal static class CatalogRegistration
             Rewriter = new(release, router, parts.Own<PayloadGuard>(), options.MaxStateSize),
             RequireWhole = () => MigrationHost.RequireWhole(parts.Silo, parts.Name),
             Expiry = ExpiryRegistration.Find(parts),
-            ReadListedErasuresAsync = (since, token) => ErasureRegistration.ReadListedAsync(parts.Silo, since, token),
+            FindErasuresAsync = (backup, token) =>
+                ErasureRegistration.FindForRestoreAsync(
+                    parts.Silo,
+                    parts.Name,
+                    backup.Earliest,
+                    backup.Precedes,
+                    token
+                ),
         };
     }
 

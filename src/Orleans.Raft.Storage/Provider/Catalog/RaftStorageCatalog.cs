@@ -59,8 +59,8 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Throws while a move leaves states in another grain storage.</summary>
     public required Action RequireWhole { get; init; }
 
-    /// <summary>The erasures from a time on in the silo's place for backups.</summary>
-    public required Func<DateTimeOffset, CancellationToken, Task<ErasureEntry[]>> ReadListedErasuresAsync { get; init; }
+    /// <summary>The erasures that came after a backup.</summary>
+    public required Func<BackupOutcomes, CancellationToken, Task<ErasureEntry[]>> FindErasuresAsync { get; init; }
 
     private readonly PurgeHolds _holds = new(router, time);
 
@@ -367,8 +367,9 @@ internal sealed class RaftStorageCatalog(
             records = records.Select(outcomes.Resolve).OfType<RaftStateRecord>();
         }
 
-        var listed = await ReadListedErasuresAsync(outcomes.Earliest, cancellationToken);
-        return (records, new(router, time) { Choose = own => own.Concat(listed).Where(outcomes.Precedes) });
+        // The provider may get further erasures while the restore runs.
+        var later = await FindErasuresAsync(outcomes, cancellationToken);
+        return (records, new(router, time) { Choose = own => own.Where(outcomes.Precedes).Concat(later) });
     }
 
     private async Task<RaftImportProgress> ImportAsync(
