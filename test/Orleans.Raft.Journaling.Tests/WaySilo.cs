@@ -1,7 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Concurrency;
+using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Serialization;
+using Orleans.Storage;
 using Orleans.Streams;
 using Orleans.Streams.Core;
 
@@ -63,18 +66,33 @@ internal static class WaySilo
     /// <summary>Has the grain types in use, since each index has work of its own.</summary>
     public const string ClassesSetting = "WayClasses";
 
+    /// <summary>"out" or "in" declares that move, and any other value only leaves out what a move refuses.</summary>
+    public const string MoveSetting = "WayMove";
+
     public const string Provider = "Default";
     public const int Groups = 3;
 
+    private const string OtherStorage = "files";
+
     public static void AddTo(HostApplicationBuilder builder)
     {
-        builder.Services.AddSingleton(new WayFolder(builder.Configuration[Setting]!));
+        var folder = new WayFolder(builder.Configuration[Setting]!);
+        builder.Services.AddSingleton(folder);
+        builder.Services.AddKeyedSingleton<IGrainStorage>(OtherStorage, (services, _) =>
+            new FolderStorage(folder.Moved, services.GetRequiredService<Serializer>())
+        );
         var types = builder.Configuration[ClassesSetting]!.Split(' ');
         var used = CellClass.All.Where(one => types.Contains($"{one.GrainType}"));
         builder.UseOrleans(silo =>
             silo.AddRaftGrainStorage(Provider, options =>
                 {
                     options.Groups = Groups;
+                    if (builder.Configuration[MoveSetting] is { } direction)
+                    {
+                        DeclareMove(options, direction, folder);
+                        return;
+                    }
+
                     options.ChangeFeedProvider = "events";
                     options.ChangeFeedStream = static (_, _) => StreamId.Create("cells", "all");
                     foreach (var index in used.Select(static one => one.Index).OfType<RaftIndex>())
@@ -84,17 +102,36 @@ internal static class WaySilo
                 })
                 .AddRaftGrainStorage("PubSubStore", static options => options.Groups = 2)
                 .AddRaftStreams("events", static options => options.Groups = 2)
-                .UseRaftReminderService(static (Configuration.RaftReminderOptions options) => options.Groups = 2)
+                .UseRaftReminderService(static (RaftReminderOptions options) => options.Groups = 2)
                 .UseTransactions()
                 .AddStateStorageBasedLogConsistencyProvider()
                 .AddLogStorageBasedLogConsistencyProvider()
                 .AddRaftAdmin()
         );
     }
+
+    private static void DeclareMove(RaftGrainStorageOptions options, string direction, WayFolder folder)
+    {
+        if (direction is not ("out" or "in"))
+        {
+            return;
+        }
+
+        var move = direction is "out" ? options.MoveTo(OtherStorage, List) : options.MoveFrom(OtherStorage, List);
+        foreach (var made in CellClass.All.Where(static one => one.Kind is "Made"))
+        {
+            move.WithState<Amount>($"{made.GrainType}", made.StateName);
+        }
+
+        IAsyncEnumerable<RaftStateId> List(RaftMoveContext context, CancellationToken token) =>
+            FolderStorage.List(folder.Moved).ToAsyncEnumerable();
+    }
 }
 
 public sealed record WayFolder(string Path)
 {
+    public string Moved => Directory.CreateDirectory(System.IO.Path.Combine(Path, "moved")).FullName;
+
     public string Backup => System.IO.Path.Combine(Path, "provider-backup");
 
     /// <summary>The file with a line for each total that the change feed has published for a grain.</summary>

@@ -35,15 +35,59 @@ public sealed class WayTests(ITestOutputHelper output)
     public Task Each_way_gives_the_answer_of_the_grain_for_each_kind_of_state_with_each_kind_of_key() =>
         RunAsync(CellClass.All, costly: EachKind, replacesCluster: true);
 
-    private async Task RunAsync(CellClass[] classes, CellClass[] costly, bool replacesCluster)
+    // A move ends its provider, so it can't be a row. The states leave one cluster, and enter an empty one.
+    [Fact]
+    [Trait("Suite", "Nightly")]
+    public async Task A_move_out_and_in_keeps_the_answer_of_the_grain_for_each_kind_of_state_with_each_kind_of_key()
     {
-        await using var rig = new SiloRig { Program = typeof(Program).Assembly.Location };
+        await using var rig = NewRig(CellClass.All);
+        rig.Settings[WaySilo.MoveSetting] = "out";
+        await StartAsync(rig);
+        using var ways = new Ways(rig);
+        var move = new Way("move", (_, grain) => ways.AskGrainAsync(grain));
+        List<Cell> quiet = [.. CellClass.All.Select(type => new Cell(move, type, number: 1000))];
+        List<Cell> killed = [.. CellClass.All.Select(type => new Cell(move, type, number: 1100))];
+        await Task.WhenAll(quiet.Concat(killed).Select(ways.AddAsync));
+
+        await KillUnderLoadAsync(rig, killed);
+        await Task.WhenAll(ways.MoveAsync(), SplitAsync(ways));
+        await RestartAsync("in", wipes: true);
+        await Task.WhenAll(ways.MoveAsync(), SplitAsync(ways));
+        await RestartAsync("none", wipes: false);
+
+        await Assert.AllAsync([.. quiet, .. killed], async (Cell cell) =>
+        {
+            // One call may have been under way at the kill.
+            var (own, _) = await ways.AnswersOfAsync(cell);
+            Assert.InRange(own, cell.Acknowledged, cell.Acknowledged + (quiet.Contains(cell) ? 0 : 1));
+            Assert.Equal(cell.Class.IsTransactional ? own : 0, await ways.AskGrainAsync(cell.Twin));
+        });
+
+        async Task RestartAsync(string direction, bool wipes)
+        {
+            await rig.DisconnectAsync();
+            await rig.KillAsync(1, 2, 3);
+            rig.Wipe(wipes ? [1, 2, 3] : []);
+            rig.Settings[WaySilo.MoveSetting] = direction;
+            await StartAsync(rig);
+        }
+    }
+
+    private static SiloRig NewRig(CellClass[] classes)
+    {
+        var rig = new SiloRig { Program = typeof(Program).Assembly.Location };
         rig.Settings.Remove("Orleans:GrainStorage:raft:ProviderType");
         rig.Settings[WaySilo.Setting] = Directory.CreateDirectory(rig.PathOf("ways")).FullName;
         rig.Settings["Orleans:Journaling:Default:ProviderType"] = "Raft";
         rig.Settings["Orleans:Journaling:Default:Groups"] = "2";
         rig.Settings[WaySilo.ClassesSetting] = string.Join(' ', classes.Select(static type => type.GrainType));
         rig.Settings["Orleans:Raft:Backup:Directory"] = rig.PathOf("backups");
+        return rig;
+    }
+
+    private async Task RunAsync(CellClass[] classes, CellClass[] costly, bool replacesCluster)
+    {
+        await using var rig = NewRig(classes);
         await StartAsync(rig);
         using var ways = new Ways(rig);
         var wrong = new ConcurrentQueue<string>();

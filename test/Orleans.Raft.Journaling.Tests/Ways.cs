@@ -137,6 +137,13 @@ internal sealed class Ways(SiloRig rig) : IDisposable
         }
     }
 
+    /// <summary>Takes the declared move from its start to its finish.</summary>
+    public async Task MoveAsync()
+    {
+        await InsistAsync(() => RunJobAsync("moves/start"));
+        await InsistAsync(() => RunJobAsync("moves/finish?confirmation=finish&allowUnlisted=true"));
+    }
+
     public void Dispose() => _http.Dispose();
 
     // As a person names a state, by the key that the program uses.
