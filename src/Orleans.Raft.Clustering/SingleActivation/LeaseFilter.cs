@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Hosting;
 using Orleans.Runtime;
 using Orleans.Serialization.Invocation;
 
@@ -15,6 +16,7 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
     private readonly SiloLease _lease;
     private readonly LeasedGrains _grains;
     private readonly EvictedSenders _evicted;
+    private readonly GatewayFilter? _gateway;
     private readonly DirectoryRangeGuard? _recoveries;
     private readonly IIncomingGrainCallFilter? _next;
 
@@ -23,6 +25,7 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
         _lease = lease;
         _grains = grains;
         _evicted = evicted;
+        _gateway = services.GetService<GatewayFilter>();
         _recoveries = services.GetService<DirectoryRangeGuard>();
         _next = services.GetService<Next>()?.Filter;
     }
@@ -33,6 +36,11 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
     /// <inheritdoc/>
     public Task Invoke(IIncomingGrainCallContext context)
     {
+        if (_gateway?.RejectAsync(context) is { } rejection)
+        {
+            return rejection;
+        }
+
         if (context.TargetContext is not SystemTarget)
         {
             return _grains.MayRun(context.TargetContext) ? ContinueAsync(context) : HoldAsync(context);

@@ -50,6 +50,14 @@ internal static class LeaseRegistration
             UsesLeasedTable(provider) ? provider.GetRequiredService<LeaseKeeper>() : NewContactMonitor(provider)
         );
         services.Insert(0, ServiceDescriptor.Singleton<IIncomingGrainCallFilter, LeaseFilter>());
+        if (services.FirstOrDefault(IsGatewayFilter) is { } replaced)
+        {
+            services.Remove(replaced);
+        }
+
+        static bool IsGatewayFilter(ServiceDescriptor service) =>
+            service.ServiceType == typeof(IIncomingGrainCallFilter)
+            && service.ImplementationType == typeof(GatewayFilter);
     }
 
     /// <summary>Lets the voters grant the lease. Call it after each registration of Raft's membership table.</summary>

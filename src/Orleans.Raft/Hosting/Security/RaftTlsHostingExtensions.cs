@@ -94,7 +94,12 @@ public static class RaftTlsHostingExtensions
         services.AddErrorsOf(typeof(RaftException).Assembly);
         services.AddSummarizedLog<RaftHost>(RepeatingEvents.Subjects, RepeatingEvents.Contains);
         services.AddSingleton<ClientGuard>();
-        services.AddSingleton<IIncomingGrainCallFilter, GatewayFilter>();
+        services.AddSingleton<GatewayFilter>();
+        if (!services.Any(static service => service.ServiceType == typeof(IGrainLeases)))
+        {
+            services.AddSingleton<IIncomingGrainCallFilter, GatewayFilter>();
+        }
+
         services.AddTransient<IConfigurationValidator, OpenPortCheck>();
         services.AddSingleton(static provider =>
             ActivatorUtilities.CreateInstance<PortCloser>(provider, Platform.Current.Time)

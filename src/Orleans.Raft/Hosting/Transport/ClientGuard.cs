@@ -28,14 +28,17 @@ internal sealed partial class ClientGuard(IServiceProvider services, IOptions<Ra
         IsExternal(call.SourceId) ? RejectAsync(call, "only silos may call it") : call.Invoke();
 
     /// <summary>Runs a management call, unless it is that of an external client and those are not allowed.</summary>
-    public Task AdmitManagementAsync(IIncomingGrainCallContext call) =>
+    public Task AdmitManagementAsync(IIncomingGrainCallContext call) => RejectManagementAsync(call) ?? call.Invoke();
+
+    /// <summary>Rejects a call of the management; null if it may run.</summary>
+    public Task? RejectManagementAsync(IIncomingGrainCallContext call) =>
         !options.Value.AllowClientManagement && IsExternal(call.SourceId)
             ? RejectAsync(
                 call,
                 $"{nameof(RaftOptions)}.{nameof(RaftOptions.AllowClientManagement)} is false. Make the call from a "
                     + "grain or a service in a silo, or set Orleans:Raft:AllowClientManagement to true on all silos"
             )
-            : call.Invoke();
+            : null;
 
     private Task RejectAsync(IIncomingGrainCallContext call, string reason)
     {

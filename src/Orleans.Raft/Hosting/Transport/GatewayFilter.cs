@@ -19,14 +19,20 @@ internal sealed class GatewayFilter(ClientGuard guard) : IIncomingGrainCallFilte
     private readonly ConcurrentDictionary<Assembly, bool> _isOfOrleans = new();
 
     /// <inheritdoc/>
-    public Task Invoke(IIncomingGrainCallContext context)
+    public Task Invoke(IIncomingGrainCallContext context) => RejectAsync(context) ?? context.Invoke();
+
+    /// <summary>
+    /// Rejects a call; null if it may run. On a silo with a lease, the lease's filter calls this, because each
+    /// registered filter adds an async method to every call.
+    /// </summary>
+    public Task? RejectAsync(IIncomingGrainCallContext context)
     {
         if (context.SourceId is { } sender && ClientGuard.IsExternal(sender) && IsManagement(context))
         {
-            return guard.AdmitManagementAsync(context);
+            return guard.RejectManagementAsync(context);
         }
 
-        return context.Invoke();
+        return null;
     }
 
     /// <summary>Whether an application's client needs this method of one of Orleans' interfaces.</summary>
