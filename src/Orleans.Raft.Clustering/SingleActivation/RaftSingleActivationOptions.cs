@@ -4,13 +4,13 @@ namespace Orleans.Configuration;
 public sealed class RaftSingleActivationOptions
 {
     /// <summary>Default of <see cref="Lease"/>.</summary>
-    public static readonly TimeSpan DefaultLease = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan DefaultLease = TimeSpan.FromSeconds(0.75);
 
     /// <summary>
     /// How long a silo serves grain calls after a majority of the clustering voters last confirmed that it was not
     /// declared dead. After that it holds them until the next confirmation. The grains of a killed silo come back about
     /// this much later. At least 0.5 s, at most 1 min. Silos may have different values.
     /// </summary>
-    /// <value>Default: 1 s.</value>
+    /// <value>Default: 0.75 s.</value>
     public TimeSpan Lease { get; set; } = DefaultLease;
 }

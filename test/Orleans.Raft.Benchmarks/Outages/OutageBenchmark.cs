@@ -12,19 +12,11 @@ internal sealed class OutageBenchmark : IBenchmark
     private const string Follower = "follower";
     private const string Leader = "leader";
     private const string Sooner = "Orleans:Clustering:EvictAfter=00:00:06";
-    private const string SingleActivation = "Orleans:GrainDirectory:Default:ProviderType=RaftSingleActivation";
 
     private static readonly Row[] All =
     [
         new("silent", "A machine falls silent", static scenes => scenes.SilenceAsync()),
         new("silent-6s", "The same with `EvictAfter` at 6 s", static scenes => scenes.SilenceAsync(), Sooner),
-        new(
-            "single",
-            "The same with single activation too",
-            static scenes => scenes.SilenceAsync(),
-            Sooner,
-            SingleActivation
-        ),
         new("crash", "A process crashes", static scenes => scenes.CrashAsync()),
         new("power-cut", "All crash, and two return", static scenes => scenes.CutPowerAsync()),
         new("restart", "A rolling restart, with slow calls", static scenes => scenes.RestartAsync()) { HitsAll = true },

@@ -36,13 +36,13 @@ public sealed class LeaseSceneTests : IDisposable
         var ticking = grains.GetGrain<ITickingGrain>("once and again");
         await ticking.Start();
         Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync()).Status);
-        Assert.Equal(1, SecondsLeft(host));
+        Assert.Equal(0.75, SecondsLeft(host));
 
         gate.EndLease();
         var refused = (await Assert.ThrowsAsync<RaftUnavailableException>(ticking.Ticks)).Message;
         Assert.Equal(0, SecondsLeft(host));
         Assert.Contains("The call was refused before it began. The membership table has not confirmed", refused);
-        Assert.Contains("its lease is 1 s", refused);
+        Assert.Contains("its lease is 0.75 s", refused);
         Assert.Contains(
             "Grain calls are held or refused",
             (await health.CheckHealthAsync()).Entries["raft-single-activation"].Description
