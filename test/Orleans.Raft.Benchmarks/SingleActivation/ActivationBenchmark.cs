@@ -5,16 +5,16 @@ using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.GrainDirectory;
 using Orleans.Hosting;
-using Orleans.Raft.Benchmarks.Providers;
+using Orleans.Raft.Storage.Provider;
 using Orleans.Raft.Storage.SingleActivation;
+using Orleans.Raft.Storage.Transactions;
 using Orleans.Runtime;
-using StackExchange.Redis;
 
 namespace Orleans.Raft.Benchmarks.SingleActivation;
 
 /// <summary>
 /// What single activation costs where nothing fails: calls of active grains, and first calls, which activate them.
-/// Three silos with it and three with each of Orleans' directories take turns. All are in one process: the code that
+/// Three silos with it and three without it take turns. All are in one process: the code that
 /// two processes compile differs by more than the cost. A second cluster without it shows the noise.
 /// </summary>
 internal sealed class ActivationBenchmark : IBenchmark
@@ -51,8 +51,7 @@ internal sealed class ActivationBenchmark : IBenchmark
     {
         var wanted = arguments.Option("--loads")?.Split(',');
         var loads = Array.FindAll(Loads, load => wanted?.Contains(load.Load) ?? true);
-        await using var redis = await StartRedisAsync(arguments.DataDirectory);
-        string[] kinds = ["none", "again", "default", "single", .. redis is null ? [] : (string[])["redis"]];
+        string[] kinds = ["none", "again", "directory", "default", "single"];
         var rates = Array.ConvertAll(loads, _ => Array.ConvertAll(kinds, static _ => new List<double[]>()));
         var (time, start) = (Stopwatch.StartNew(), 0);
         for (; start < 2 || time.Elapsed.TotalSeconds < (arguments.Seconds ?? DefaultSeconds); start++)
@@ -63,7 +62,7 @@ internal sealed class ActivationBenchmark : IBenchmark
             var clusters = await Task.WhenAll(
                 kinds.Select(kind =>
                     ActivationCluster.StartAsync(arguments.DataDirectory, $"{kind}{start}", silo =>
-                        Configure(silo, kind, redis?.Port)
+                        Configure(silo, kind)
                     )
                 )
             );
@@ -86,9 +85,9 @@ internal sealed class ActivationBenchmark : IBenchmark
             $"""
             ## Single activation
 
-            Empty calls a second of {ActivationCluster.Callers} callers: without leases and with Orleans' default
-            directory, the same again, with the defaults of Raft clustering, with
-            `UseRaftSingleActivation`, and with Orleans' Redis directory (one server, without a disk). Ratios are means
+            Empty calls a second of {ActivationCluster.Callers} callers: without leases or the gateway's filter, and with
+            Orleans' default directory; the same again; the same with Orleans' distributed directory; with the defaults
+            of Raft clustering; and with `UseRaftSingleActivation`. Ratios are means
             of {start} starts of the clusters, ± their standard error. Garbage collection is charged by the byte.
 
             | | {string.Join(" | ", kinds)} |
@@ -104,62 +103,42 @@ internal sealed class ActivationBenchmark : IBenchmark
         return $"{text}\n{Report.Machine()}";
     }
 
-    private static void Configure(ISiloBuilder silo, string kind, int? redis)
+    // Each kind has the filter of a Raft grain storage, which the lease's filter calls if there is one.
+    private static void Configure(ISiloBuilder silo, string kind)
     {
-        switch (kind)
+        var ofStorage = new FailedWriteFilter(new RefusalFilter());
+        silo.Services.AddSingleton(new LeaseFilter.Next(ofStorage));
+        if (kind is "single")
         {
-            case "none" or "again":
-                RemoveLease(silo.Services);
-                break;
-            case "single":
-                silo.UseRaftSingleActivation();
-                break;
-            case "redis":
-                RemoveLease(silo.Services);
-                silo.UseRedisGrainDirectoryAsDefault(options =>
-                    options.ConfigurationOptions = ConfigurationOptions.Parse($"127.0.0.1:{redis}")
-                );
-                break;
+            silo.UseRaftSingleActivation();
+        }
+        else if (kind is "directory")
+        {
+            silo.Services.Where(one => !one.IsKeyedService && IsOfLeaseOrFilter(one))
+                .ToList()
+                .ForEach(part => silo.Services.Remove(part));
+            silo.AddIncomingGrainCallFilter(ofStorage);
+        }
+        else if (kind is "none" or "again")
+        {
+            silo.Services.Where(IsOfLeaseOrFilter).ToList().ForEach(part => silo.Services.Remove(part));
+            silo.AddIncomingGrainCallFilter(ofStorage);
         }
     }
 
-    private static void RemoveLease(IServiceCollection services)
+    private static bool IsOfLeaseOrFilter(ServiceDescriptor service)
     {
-        var parts = services.Where(static service =>
-            service.IsKeyedService
-                ? service.ServiceType == typeof(IGrainDirectory)
-                : service.ImplementationType == typeof(LeaseFilter)
-                    || (
-                        service.ServiceType == typeof(IConfigureGrainContextProvider)
-                        && service.ImplementationFactory?.Method.Module == typeof(LeaseFilter).Module
-                    )
-        );
-        parts.ToList().ForEach(part => services.Remove(part));
-    }
-
-    private static async Task<ServerProcess?> StartRedisAsync(string data)
-    {
-        if (ServerProcess.Find("redis-server") is not { } command)
+        if (service.IsKeyedService)
         {
-            Console.Error.WriteLine(
-                "The Redis directory is left out: there is no redis-server (package redis-server)."
+            return service.ServiceType == typeof(IGrainDirectory)
+                && service.ServiceKey is GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY;
+        }
+
+        return service.ServiceType == typeof(IIncomingGrainCallFilter)
+            || (
+                service.ServiceType == typeof(IConfigureGrainContextProvider)
+                && service.ImplementationFactory?.Method.Module == typeof(LeaseFilter).Module
             );
-            return null;
-        }
-
-        var port = ServerProcess.FreePort();
-        return await ServerProcess.StartAsync(
-            port,
-            command,
-            "--port",
-            port.ToString(CultureInfo.InvariantCulture),
-            "--bind",
-            "127.0.0.1",
-            "--save",
-            "",
-            "--dir",
-            data
-        );
     }
 
     private static async Task WarmUpAsync(ActivationCluster[] clusters, string load, int calls, int turns)
