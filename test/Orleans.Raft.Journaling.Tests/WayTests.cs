@@ -22,13 +22,9 @@ public sealed class WayTests(ITestOutputHelper output)
     ];
 
     [Fact]
-    [Trait("Suite", "Nightly")]
+    [Trait("Suite", "Slow")]
     public Task Each_way_gives_the_answer_of_the_grain_for_each_kind_of_state() =>
-        RunAsync(
-            EachKind,
-            costly: [.. EachKind.Where(static type => type.Kind is "Transactional")],
-            replacesCluster: false
-        );
+        RunAsync(EachKind, costly: [], replacesCluster: false);
 
     [Fact]
     [Trait("Suite", "Nightly")]
