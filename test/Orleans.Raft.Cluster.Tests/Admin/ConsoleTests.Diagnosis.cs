@@ -20,6 +20,9 @@ public sealed partial class ConsoleTests
                 .Range(0, 200)
                 .Select(key => scene.Grains.GetGrain<IBasketGrain>($"b{key}").AddAsync(new string('x', 1000)))
         );
+
+        // The first listing of the groups has their states counted, so the till must exist by then.
+        await scene.Grains.GetGrain<ITillGrain>(1).SetAsync(1);
         await browser.OpenAsync(new Uri(scene.Url(0)));
         await WaitAsync(browser, "main", "requires a token");
         await browser.TypeAsync("#token", AdminScene.Token + Enter);

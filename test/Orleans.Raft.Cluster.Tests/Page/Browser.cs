@@ -27,8 +27,11 @@ internal sealed class Browser : IAsyncDisposable
     {
         var chromium = Requires.Command("chromium", "chromium");
         var path = Requires.Command("chromedriver", "chromium-driver");
+
+        // With port 0, the driver takes a port that is free for IPv6, and exits if that is in use for IPv4.
+        var port = LoopbackPorts.Take(1)[0];
         var driver = Process.Start(
-            new ProcessStartInfo(path, "--port=0") { RedirectStandardOutput = true, RedirectStandardError = true }
+            new ProcessStartInfo(path, $"--port={port}") { RedirectStandardOutput = true, RedirectStandardError = true }
         )!;
         driver.BeginErrorReadLine();
         using var limit = new CancellationTokenSource(StartLimit);
@@ -36,16 +39,13 @@ internal sealed class Browser : IAsyncDisposable
         {
             if (line.Contains("successfully on port", StringComparison.Ordinal))
             {
-                var browser = new Browser(
-                    driver,
-                    int.Parse(line.Split(' ')[^1].TrimEnd('.'), System.Globalization.CultureInfo.InvariantCulture)
-                );
+                var browser = new Browser(driver, port);
                 await browser.OpenSessionAsync(chromium);
                 return browser;
             }
         }
 
-        throw new InvalidOperationException("chromedriver ended before it said on which port it is.");
+        throw new InvalidOperationException($"chromedriver ended before it listened on port {port}.");
     }
 
     /// <summary>Opens a page.</summary>
