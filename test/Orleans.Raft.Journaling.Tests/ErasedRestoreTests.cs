@@ -100,6 +100,69 @@ public sealed class ErasedRestoreTests : IAsyncLifetime
         Assert.Contains(_log.Lines, static line => line.Contains("repeats 0 erasures. It could not be checked"));
     }
 
+    [Fact]
+    public async Task The_restore_of_a_provider_brings_erased_states_back_only_if_it_is_told_to()
+    {
+        await Grains.GetGrain<IPurseGrain>(Alice).LabelAsync("old");
+        var before = await Backups.CreateAsync("before");
+        await Erasures.EraseAsync(RaftErasure.OfKeyPrefix("tenant-7/")).WaitAsync(Until.Limit);
+        Assert.Equal(1, (await RestoreStatesAsync(before)).Erased);
+
+        var trial = await RestoreAsync(
+            new()
+            {
+                Mode = RaftImportMode.Replace,
+                IncludeErased = true,
+                DryRun = true,
+            }
+        );
+        Assert.Equal((0, null), (trial.Erased, await LabelOfAsync(Alice)));
+
+        await RestoreAsync(new() { Mode = RaftImportMode.Replace, IncludeErased = true });
+        Assert.Equal("old", await LabelOfAsync(Alice));
+
+        async Task<RaftImportProgress> RestoreAsync(RaftImportOptions options)
+        {
+            await using var file = OpenPart(before, People.Provider);
+            return await Catalog.RestoreAsync(file, options, None);
+        }
+    }
+
+    [Fact]
+    public async Task The_restore_of_reminders_leaves_out_those_that_were_erased_since_its_file()
+    {
+        var reminders = _silo.Services.GetRequiredService<IRaftReminderCatalog>();
+        await Task.WhenAll(AddAsync(Alice), AddAsync(Eve));
+        var before = await Backups.CreateAsync("before");
+        await Erasures.EraseAsync(RaftErasure.OfKeyPrefix("tenant-7/")).WaitAsync(Until.Limit);
+
+        Assert.Equal(1, (await RestoreAsync(before)).Erased);
+        Assert.Equal([Eve], await reminders.ExportAsync().Select(static one => $"{one.GrainId.Key}").ToListAsync());
+
+        await AddAsync(Alice);
+        var restored = await RestoreAsync(await Backups.CreateAsync("after"));
+        Assert.Equal((0, 2), (restored.Erased, restored.Written));
+
+        Task AddAsync(string key) =>
+            _silo
+                .Services.GetRequiredService<IReminderTable>()
+                .UpsertRow(
+                    new()
+                    {
+                        GrainId = GrainId.Create("person", key),
+                        ReminderName = "yearly",
+                        StartAt = DateTime.UtcNow.AddYears(1),
+                        Period = TimeSpan.FromDays(365),
+                    }
+                );
+
+        async Task<RaftImportProgress> RestoreAsync(RaftBackup backup)
+        {
+            await using var file = OpenPart(backup, backup.Parts.Single(static one => one.Kind == "reminders").Name);
+            return await reminders.RestoreAsync(file, RaftImportMode.Replace);
+        }
+    }
+
     private static RaftErasure ErasureOf(string prefix, string key) =>
         RaftErasure.OfKeyPrefix(prefix).WithStream("events", StreamId.Create("mail", key));
 
@@ -152,10 +215,12 @@ public sealed class ErasedRestoreTests : IAsyncLifetime
 
     private async Task<RaftImportProgress> RestoreStatesAsync(RaftBackup backup)
     {
-        var part = backup.Parts.Single(static one => one.Name == People.Provider);
-        await using var file = File.OpenRead(Path.Combine(Place, backup.Name, part.File));
+        await using var file = OpenPart(backup, People.Provider);
         return await Catalog.RestoreAsync(file, RaftImportMode.Replace);
     }
+
+    private FileStream OpenPart(RaftBackup backup, string name) =>
+        File.OpenRead(Path.Combine(Place, backup.Name, backup.Parts.Single(one => one.Name == name).File));
 
     private async Task<RaftBackup> RestoreClusterAsync(string backup)
     {

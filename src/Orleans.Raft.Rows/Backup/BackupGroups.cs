@@ -75,12 +75,14 @@ internal sealed class BackupGroups(BackupContext silo)
         Guid barrierId,
         uint? since = null,
         bool isElsewhere = false,
-        int slots = 1
+        int slots = 1,
+        DateTimeOffset? moment = null
     ) =>
         new(silo.Groups.Get(id), barrierId, silo.Time)
         {
             Since = since,
             IsElsewhere = isElsewhere,
             Slots = slots,
+            Moment = moment,
         };
 }

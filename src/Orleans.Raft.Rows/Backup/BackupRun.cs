@@ -322,7 +322,7 @@ internal sealed class BackupRun(
             var parts = new List<RaftBackupPart>();
             foreach (var (family, part) in silo.Families.Zip(plan.Parts))
             {
-                parts.Add(await WritePartAsync(plan, family, part, moment.BarrierId, cancellationToken));
+                parts.Add(await WritePartAsync(plan, family, part, moment, cancellationToken));
             }
 
             return silo.Keys.Sign(plan with { Time = moment.Time, Parts = parts });
@@ -338,7 +338,7 @@ internal sealed class BackupRun(
         RaftBackup plan,
         IBackupFamily family,
         RaftBackupPart part,
-        Guid barrierId,
+        BarrierResult moment,
         CancellationToken cancellationToken
     )
     {
@@ -354,7 +354,7 @@ internal sealed class BackupRun(
         var plain = pipe.Reader.AsStream();
         await using var encrypted = silo.Keys.Encrypt(plan, part, plain);
         await using var content = new ChecksumStream(encrypted ?? plain);
-        var producing = ProduceAsync(family, barrierId, pipe.Writer, stop.Token);
+        var producing = ProduceAsync(family, moment, pipe.Writer, stop.Token);
         try
         {
             await sink.WriteAsync(plan.Name, part.File, content, cancellationToken);
@@ -387,7 +387,7 @@ internal sealed class BackupRun(
 
     private Task<(long Records, int Largest)> ProduceAsync(
         IBackupFamily family,
-        Guid barrierId,
+        BarrierResult moment,
         PipeWriter writer,
         CancellationToken cancellationToken
     )
@@ -398,7 +398,14 @@ internal sealed class BackupRun(
             .. _groups
                 .Where(id => id.Name == family.Name)
                 .Select(id =>
-                    _owners.Open(id, barrierId, step?.Previous?.Round, _elsewhere.Contains(id.Name), SlotsOf(id))
+                    _owners.Open(
+                        id,
+                        moment.BarrierId,
+                        step?.Previous?.Round,
+                        _elsewhere.Contains(id.Name),
+                        SlotsOf(id),
+                        moment.Time
+                    )
                 ),
         ];
         var left = new RemainingTimeEstimator(silo.Time);

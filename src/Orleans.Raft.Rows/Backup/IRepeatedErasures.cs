@@ -17,6 +17,13 @@ internal interface IErasureFinder
         Func<RaftBackupPart, IAsyncEnumerable<RaftStateRecord>> read,
         CancellationToken cancellationToken
     );
+
+    /// <summary>Tells which grains were erased since a time. It logs how many erasures those are, and any doubt.</summary>
+    /// <param name="family">The family that is restored from a file of its own.</param>
+    /// <param name="since">The file's time.</param>
+    /// <param name="cancellationToken">Ends the search.</param>
+    /// <exception cref="InvalidDataException">The list of erasures is damaged.</exception>
+    Task<Func<GrainId, bool>> FindErasedAsync(string family, DateTimeOffset since, CancellationToken cancellationToken);
 }
 
 /// <summary>The erasures that one restore repeats. It calls the three methods in their order.</summary>

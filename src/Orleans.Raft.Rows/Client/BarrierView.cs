@@ -22,6 +22,9 @@ internal sealed class BarrierView(IReplicaReads group, Guid barrierId, TimeProvi
     /// <summary>The id of the view.</summary>
     public Guid BarrierId => barrierId;
 
+    /// <summary>The time of the backup that it belongs to; null if that is not known.</summary>
+    public DateTimeOffset? Moment { get; init; }
+
     /// <summary>For an increment, the first round whose changes are wanted; null if all rows are.</summary>
     public uint? Since { get; init; }
 

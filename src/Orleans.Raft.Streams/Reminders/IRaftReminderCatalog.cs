@@ -80,7 +80,8 @@ public interface IRaftReminderCatalog
 
     /// <summary>
     /// Writes the reminders of a backup from this or another cluster. A seekable stream is checked to its end before
-    /// the first reminder is written. If the call is interrupted, call it again.
+    /// the first reminder is written. Grains that were erased since the backup are left out. If the call is
+    /// interrupted, call it again.
     /// </summary>
     /// <param name="source">The backup.</param>
     /// <param name="mode">What happens to reminders that exist here.</param>

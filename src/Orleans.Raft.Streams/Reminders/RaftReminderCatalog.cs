@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Runtime;
@@ -63,13 +64,32 @@ internal sealed class RaftReminderCatalog(
         ImportRun.RequireDefined(mode);
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
-        var reminders = backup.ReadAsync(RaftReminderTable.Family, cancellationToken);
-        return await ImportRun.RunAsync(
-            reminders,
-            (record, stopping) => WriteAsync(record.GrainId, record.StateName, record.Payload, mode, stopping),
-            progress,
-            cancellationToken
-        );
+        Func<GrainId, bool>? isErased = null;
+        return await ImportRun.RunAsync(ReadRecordsAsync(), RestoreOneAsync, progress, cancellationToken);
+
+        // The file's time is known once its first record has been read.
+        async IAsyncEnumerable<RaftStateRecord> ReadRecordsAsync()
+        {
+            var finder = ClusterMetadataStore.Of(services) is null ? null : services.GetService<IErasureFinder>();
+            await foreach (var record in backup.ReadAsync(RaftReminderTable.Family, cancellationToken))
+            {
+                if (finder is not null)
+                {
+                    isErased ??= await finder.FindErasedAsync(
+                        RaftReminderTable.Family,
+                        backup.Begun,
+                        cancellationToken
+                    );
+                }
+
+                yield return record;
+            }
+        }
+
+        Task<ImportOutcome> RestoreOneAsync(RaftStateRecord record, CancellationToken stopping) =>
+            isErased?.Invoke(record.GrainId) is true
+                ? Task.FromResult(ImportOutcome.Erased)
+                : WriteAsync(record.GrainId, record.StateName, record.Payload, mode, stopping);
     }
 
     /// <inheritdoc/>

@@ -25,7 +25,7 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
     /// <summary>The content of the last <see cref="BackupBlockKind.Metadata"/> block so far; empty if there was none.</summary>
     public ReadOnlyMemory<byte> Metadata { get; private set; }
 
-    /// <summary>When the file was begun; known once its first record has been read.</summary>
+    /// <summary>When the file, or the backup of the cluster, was begun; known once its first record has been read.</summary>
     public DateTimeOffset Begun { get; private set; }
 
     /// <summary>Verifies the whole backup and rewinds the stream; does nothing if the stream can't seek.</summary>

@@ -34,6 +34,9 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
     /// <summary>Whether the records are changes, which may include deletions.</summary>
     public bool IsIncrement { get; init; }
 
+    /// <summary>The time that the records are from; null if they are read from now on.</summary>
+    public DateTimeOffset? Moment { get; init; }
+
     /// <summary>Writes what the stream still lacks, and returns the totals of the whole backup.</summary>
     /// <param name="pagesAfter">Exports the groups that follow the completed ones.</param>
     /// <param name="progress">Reported to after each page.</param>
@@ -97,7 +100,7 @@ internal sealed class BackupWriter(Stream destination, string provider, int grou
         );
         var writer = new ByteWriter(content);
         writer.Int32(groups);
-        writer.UInt64((ulong)time.GetUtcNow().ToUnixTimeMilliseconds());
+        writer.UInt64((ulong)(Moment ?? time.GetUtcNow()).ToUnixTimeMilliseconds());
         writer.Rest(name);
         await WriteAsync(BackupBlockKind.Header, content, cancellationToken);
         return default;

@@ -43,6 +43,7 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         var writer = new BackupWriter(destination, name, groups.Count, time)
         {
             IsIncrement = groups[0].Since is not null,
+            Moment = groups[0].Moment,
         };
         return ((await writer.RunAsync(PagesAsync, progress: null, cancellationToken)).States, largest);
 

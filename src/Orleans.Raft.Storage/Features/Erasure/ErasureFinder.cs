@@ -99,10 +99,23 @@ internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider 
     {
         var known = await ReadListsAsync(source: null, serviceId: null, since, cancellationToken);
         await AddOwnAsync(known, name => name == provider, cancellationToken);
-        ErasureEntry[] later = [.. known.Entries.Where(isLater)];
-        var level = known.Warning is null ? LogLevel.Information : LogLevel.Warning;
-        LogRepeats(Silo.Logger, level, provider, later.Length, known.Warning ?? "");
-        return later;
+        return Choose(provider, known, isLater);
+    }
+
+    /// <inheritdoc/>
+    public async Task<Func<GrainId, bool>> FindErasedAsync(
+        string family,
+        DateTimeOffset since,
+        CancellationToken cancellationToken
+    )
+    {
+        var known = await ReadListsAsync(source: null, serviceId: null, since, cancellationToken);
+        await AddOwnAsync(known, static _ => true, cancellationToken);
+
+        // Such a file has no entries. One of release 0.7.0 has no time either, and counts as earlier.
+        return new ErasedKeys(
+            Choose(family, known, entry => entry.Follows(since, isInBackup: entry.Id is null))
+        ).Contains;
     }
 
     /// <summary>The listed erasures from a time on.</summary>
@@ -160,6 +173,14 @@ internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider 
                 known.Failure = $"the erasures in '{provider.Name}' can't be read: {exception.Message.TrimEnd('.')}";
             }
         }
+    }
+
+    private ErasureEntry[] Choose(string family, KnownErasures known, Func<ErasureEntry, bool> isLater)
+    {
+        ErasureEntry[] later = [.. known.Entries.Where(isLater)];
+        var level = known.Warning is null ? LogLevel.Information : LogLevel.Warning;
+        LogRepeats(Silo.Logger, level, family, later.Length, known.Warning ?? "");
+        return later;
     }
 
     private async Task<string[]> ListAsync(

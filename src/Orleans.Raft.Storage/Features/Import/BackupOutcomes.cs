@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Import;
 /// </summary>
 internal sealed class BackupOutcomes(StateAccess access)
 {
-    // A part of a cluster's backup is begun after the moment of its states, by less than this.
+    // Release 0.7.0 dates a part of a cluster's backup after the moment of its states, by less than this.
     private static readonly TimeSpan LongestBackup = TimeSpan.FromDays(1);
 
     private readonly HashSet<Guid> _committed = [];

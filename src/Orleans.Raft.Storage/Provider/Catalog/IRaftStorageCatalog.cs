@@ -240,6 +240,17 @@ public interface IRaftStorageCatalog
         CancellationToken cancellationToken
     );
 
+    /// <inheritdoc cref="RestoreAsync(Stream, RaftImportMode, IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param)]"/>
+    /// <param name="source">The backup.</param>
+    /// <param name="options">As for an import. With <see cref="RaftImportOptions.IncludeErased"/>, erased grains come
+    /// back.</param>
+    /// <param name="cancellationToken">Ends it in the middle.</param>
+    Task<RaftImportProgress> RestoreAsync(
+        Stream source,
+        RaftImportOptions options,
+        CancellationToken cancellationToken
+    );
+
     /// <summary>
     /// Writes the stored states of one kind again with the present serializer and version of their class, while their
     /// grains run. Those that have this form already count as <see cref="RaftImportProgress.Kept"/>. Repeat the call if

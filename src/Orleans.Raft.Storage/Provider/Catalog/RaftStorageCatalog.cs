@@ -159,31 +159,37 @@ internal sealed class RaftStorageCatalog(
     }
 
     /// <inheritdoc/>
-    public async Task<RaftImportProgress> RestoreAsync(
+    public Task<RaftImportProgress> RestoreAsync(
         Stream source,
         RaftImportMode mode,
         IProgress<RaftImportProgress>? progress,
         CancellationToken cancellationToken
+    ) => RestoreAsync(source, new RaftImportOptions { Mode = mode, Progress = progress }, cancellationToken);
+
+    /// <inheritdoc/>
+    public async Task<RaftImportProgress> RestoreAsync(
+        Stream source,
+        RaftImportOptions options,
+        CancellationToken cancellationToken
     )
     {
         ArgumentNullException.ThrowIfNull(source);
+        ArgumentNullException.ThrowIfNull(options);
         Cluster.EmptiedGroups.EnterRestore();
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
         await (source.CanSeek ? RestoreHistoryAsync() : Task.CompletedTask);
-        var (records, erasures) = await OpenAsync(source, backup, cancellationToken);
-        await (Expiry?.PauseForRestoreAsync(cancellationToken) ?? Task.CompletedTask);
-        var counts = await ImportAsync(
-            records,
-            new RaftImportOptions { Mode = mode, Progress = progress },
-            ImportSource.Backup,
-            erasures,
-            cancellationToken
-        );
+        var (records, erasures) = await OpenAsync(source, backup, options.IncludeErased, cancellationToken);
+        if (Expiry is not null && !options.DryRun)
+        {
+            await Expiry.PauseForRestoreAsync(cancellationToken);
+        }
+
+        var counts = await ImportAsync(records, options, ImportSource.Backup, erasures, cancellationToken);
 
         // Such a stream shows its history too late to refuse anything now. The next start judges it.
         await (
-            source.CanSeek || backup.Metadata.IsEmpty
+            source.CanSeek || backup.Metadata.IsEmpty || options.DryRun
                 ? Task.CompletedTask
                 : History.RestoreAsync(ReleaseHistory.Decode(backup.Metadata), cancellationToken)
         );
@@ -199,7 +205,7 @@ internal sealed class RaftStorageCatalog(
             var start = source.Position;
             var samples = await History.CheckBackupAsync(backup.Metadata, ReadAgain, cancellationToken);
             source.Position = start;
-            await History.RestoreAsync(samples, cancellationToken);
+            await (options.DryRun ? Task.CompletedTask : History.RestoreAsync(samples, cancellationToken));
 
             IAsyncEnumerable<RaftStateRecord> ReadAgain()
             {
@@ -354,6 +360,7 @@ internal sealed class RaftStorageCatalog(
     private async Task<(IAsyncEnumerable<RaftStateRecord> Records, SharedErasedKeys Erasures)> OpenAsync(
         Stream source,
         BackupReader backup,
+        bool includesErased,
         CancellationToken cancellationToken
     )
     {
@@ -368,7 +375,7 @@ internal sealed class RaftStorageCatalog(
         }
 
         // The provider may get further erasures while the restore runs.
-        var later = await FindErasuresAsync(outcomes, cancellationToken);
+        var later = includesErased ? [] : await FindErasuresAsync(outcomes, cancellationToken);
         return (records, new(router, time) { Choose = own => own.Where(outcomes.Precedes).Concat(later) });
     }
 

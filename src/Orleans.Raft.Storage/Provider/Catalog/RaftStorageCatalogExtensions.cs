@@ -68,7 +68,7 @@ public static class RaftStorageCatalogExtensions
         return catalog.BackupAsync(destination, progress: null, cancellationToken);
     }
 
-    /// <inheritdoc cref="IRaftStorageCatalog.RestoreAsync" path="/*[not(self::param[@name='progress'])]"/>
+    /// <inheritdoc cref="IRaftStorageCatalog.RestoreAsync(Stream, RaftImportMode, IProgress{RaftImportProgress}, CancellationToken)" path="/*[not(self::param[@name='progress'])]"/>
     public static Task<RaftImportProgress> RestoreAsync(
         this IRaftStorageCatalog catalog,
         Stream source,
