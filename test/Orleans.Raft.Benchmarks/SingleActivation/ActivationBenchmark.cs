@@ -106,7 +106,7 @@ internal sealed class ActivationBenchmark : IBenchmark
     // Each kind has the filter of a Raft grain storage, which the lease's filter calls if there is one.
     private static void Configure(ISiloBuilder silo, string kind)
     {
-        var ofStorage = new FailedWriteFilter(new RefusalFilter());
+        var ofStorage = new FailedWriteFilter(new TransactionFilter());
         silo.Services.AddSingleton(new LeaseFilter.Next(ofStorage));
         if (kind is "single")
         {

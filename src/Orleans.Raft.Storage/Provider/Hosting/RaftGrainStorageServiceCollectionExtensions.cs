@@ -117,7 +117,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
             services.AddSummarizedLog<BackedStateMachine>(["Backing", "Group"]);
             services.AddSingleton<IConfigureGrainContextProvider>(new MigrationVeto());
             services.AddLease();
-            services.AddSingleton(new LeaseFilter.Next(new FailedWriteFilter(new RefusalFilter())));
+            services.AddSingleton(new LeaseFilter.Next(new FailedWriteFilter(new TransactionFilter())));
             services.AddSingleton<BackingStorageStartGate>();
             services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
                 provider.GetRequiredService<BackingStorageStartGate>()

@@ -6,7 +6,7 @@ using Orleans.Transactions;
 namespace Orleans.Raft.Storage.Transactions;
 
 /// <summary>
-/// The latest commits that the storage has refused to this silo's managers. The <see cref="RefusalFilter"/> asks for
+/// The latest commits that the storage has refused to this silo's managers. The <see cref="TransactionFilter"/> asks for
 /// them at once. A caller of <c>RunTransaction</c> has no such filter, and finds the cause in the log.
 /// </summary>
 internal sealed partial class RecentRefusals(ILogger logger)

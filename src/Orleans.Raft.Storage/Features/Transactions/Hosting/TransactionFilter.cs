@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Transactions;
 /// Tells the caller of a transactional method why the storage has refused its commit. A manager answers Orleans' agent
 /// only with a status, so this filter fetches the cause from the <see cref="RecentRefusals"/> of the manager's silo.
 /// </summary>
-internal sealed class RefusalFilter : IIncomingGrainCallFilter
+internal sealed class TransactionFilter : IIncomingGrainCallFilter
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(2);
 
