@@ -27,9 +27,14 @@ public sealed class RecentCalls
     // Outlasts the eviction of a silo, a few timeouts, and the pauses between a caller's attempts.
     private const long RetentionMilliseconds = 5 * 60 * 1000;
 
+    private List<Guid> _ids = [];
+
     /// <summary>The ids that are remembered, the oldest first.</summary>
-    [Id(0)]
-    public List<Guid> Ids { get; init; } = [];
+    public List<Guid> Ids
+    {
+        get => _ids;
+        init => _ids = value;
+    }
 
     /// <summary>The newest id that was forgotten; empty if none was.</summary>
     [Id(1)]
@@ -38,6 +43,14 @@ public sealed class RecentCalls
     /// <summary>The hashes and times of the keys that are remembered, for serializers; null if there was none.</summary>
     [Id(2)]
     public byte[]? Keys { get; set; }
+
+    /// <summary>Stands for <see cref="Ids"/> in Orleans' binary serializer.</summary>
+    [Id(0)]
+    internal IdBlock Block
+    {
+        get => new(_ids);
+        set => _ids = value.Ids;
+    }
 
     /// <summary>Remembers a call. Returns false if it is a repetition, whose change the state has already.</summary>
     /// <param name="id">The caller creates it once, and passes it with each attempt.</param>

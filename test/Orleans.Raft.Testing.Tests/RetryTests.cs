@@ -249,11 +249,31 @@ public sealed class RetryTests(SharedCluster shared)
         });
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(16_384)]
+    public void The_ids_have_the_bytes_of_a_plain_list_and_a_copy_has_its_own(int count)
+    {
+        var serializer = _test.Services.GetRequiredService<Serialization.Serializer>();
+        var calls = new RecentCalls { Ids = [.. Enumerable.Range(0, count).Select(_ => Guid.CreateVersion7())] };
+
+        // The reference to the text must still lead to it.
+        var text = "shared";
+        var bytes = serializer.SerializeToArray((calls, text, text));
+        Assert.Equal(serializer.SerializeToArray((new ListedCalls { Ids = calls.Ids }, text, text)), bytes);
+        Assert.Equal(calls.Ids, serializer.Deserialize<(RecentCalls, string, string)>(bytes).Item1.Ids);
+
+        var copy = _test.Services.GetRequiredService<Serialization.DeepCopier>().Copy(calls)!;
+        Assert.NotSame(calls.Ids, copy.Ids);
+        Assert.Equal(calls.Ids, copy.Ids);
+    }
+
     // Earlier releases read and write the first two members, and skip the third.
     [Fact]
     public void The_stored_form_has_only_the_ids_the_newest_forgotten_one_and_the_keys() =>
         Assert.Equal(
-            ["<Ids>k__BackingField", "<Forgotten>k__BackingField", "<Keys>k__BackingField"],
+            ["_ids", "<Forgotten>k__BackingField", "<Keys>k__BackingField"],
             typeof(RecentCalls)
                 .GetFields(BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public)
                 .Select(one => one.Name)
@@ -290,6 +310,20 @@ public sealed class RetryTests(SharedCluster shared)
             return serializer.Deserialize<RecentCalls>(serializer.Serialize(calls))!;
         }
     }
+}
+
+/// <summary>The members of <see cref="RecentCalls"/>, with Orleans' own codecs.</summary>
+[GenerateSerializer]
+public sealed class ListedCalls
+{
+    [Id(0)]
+    public List<Guid> Ids { get; set; } = [];
+
+    [Id(1)]
+    public Guid Forgotten { get; set; }
+
+    [Id(2)]
+    public byte[]? Keys { get; set; }
 }
 
 public interface IJarGrain : IGrainWithStringKey
