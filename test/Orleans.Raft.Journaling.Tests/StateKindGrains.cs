@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Threading.Channels;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using Orleans.EventSourcing;
@@ -30,7 +31,7 @@ public interface IJointTallyGrain : ITallyGrain
     [Transaction(TransactionOption.CreateOrJoin)]
     Task ClearJointlyAsync(int number, IJointTallyGrain? other);
 
-    [Transaction(TransactionOption.Join)]
+    [Transaction(TransactionOption.CreateOrJoin)]
     Task<int> SumJointlyAsync();
 }
 
@@ -186,6 +187,21 @@ public sealed class GenericTransactional<T>([TransactionalState("state")] ITrans
 [GrainType("plain-transactional")]
 public sealed class PlainTransactional([TransactionalState("state")] ITransactionalState<Tally> tally)
     : TransactionalTally(tally);
+
+/// <summary>Tells the test the name of each call that it gets, once that has run up to its first wait.</summary>
+[GrainType("watched")]
+public sealed class WatchedTransactional(
+    [TransactionalState("state")] ITransactionalState<Tally> tally,
+    Channel<string> calls
+) : TransactionalTally(tally), IIncomingGrainCallFilter
+{
+    public Task Invoke(IIncomingGrainCallContext context)
+    {
+        var call = context.Invoke();
+        calls.Writer.TryWrite(context.MethodName);
+        return call;
+    }
+}
 
 [GrainType("unique")]
 public sealed class UniqueTransactional([TransactionalState("state")] ITransactionalState<Tally> tally)

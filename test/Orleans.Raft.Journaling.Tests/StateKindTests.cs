@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.Json.Serialization.Metadata;
+using System.Threading.Channels;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.EventSourcing.LogStorage;
@@ -370,6 +371,7 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
                 .AddStateStorageBasedLogConsistencyProvider()
                 .AddLogStorageBasedLogConsistencyProvider()
                 .Services.AddSingleton(new ConcurrentQueue<object>())
+                .AddSingleton(Channel.CreateUnbounded<string>())
                 .AddSingleton<NonRaftStorage>()
                 .AddKeyedSingleton<IGrainStorage>("other", static (services, _) =>
                     services.GetRequiredService<NonRaftStorage>()

@@ -147,7 +147,7 @@ internal sealed class TransactionWorkload(SimCluster cluster, Load load, bool ha
     {
         var id = info.TransactionId;
         var manager = SimParticipants.IdOf(written[0]);
-        foreach (var (other, accesses) in info.Participants.Where(one => one.Key != manager))
+        foreach (var (other, accesses) in info.Participants.Where(one => one.Key.Name != manager.Name))
         {
             states.Send(other, id, "prepare", state => state.PrepareAsync(id, accesses, info.TimeStamp, manager));
         }

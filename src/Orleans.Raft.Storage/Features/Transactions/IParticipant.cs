@@ -80,11 +80,16 @@ internal static class ParticipantRoles
     /// <summary>Another such role, which those of release 0.7.0 lack: as a manager, it lets readers enlist.</summary>
     public const ParticipantId.Role TakingReaders = (ParticipantId.Role)0x80;
 
+    /// <summary>Only in one transaction's list of participants: others were waiting when it used the state.</summary>
+    public const ParticipantId.Role Busy = (ParticipantId.Role)0x100;
+
     /// <summary>The roles that this release adds to each of its participants.</summary>
     public const ParticipantId.Role Current = Ours | TakingReaders;
 
     public static bool TakesReaders(this ParticipantId participant) =>
         (participant.SupportedRoles & TakingReaders) != 0;
+
+    public static bool IsBusy(this ParticipantId participant) => (participant.SupportedRoles & Busy) != 0;
 
     public static bool IsOurs(this ParticipantId participant) => (participant.SupportedRoles & Ours) != 0;
 }

@@ -253,13 +253,15 @@ internal sealed partial class Participant<T>(
         }
 
         own!.Accesses += isUpdate ? new AccessCounter { Writes = 1 } : new AccessCounter { Reads = 1 };
+        var isBusy = _lock.HasWaiters || _queue.Count > 1;
+        var listed = isBusy ? new(self.Name, self.Reference, self.SupportedRoles | ParticipantRoles.Busy) : self;
         if (isUpdate)
         {
-            info.RecordWrite(self, clock.MergeUtcNow(info.TimeStamp));
+            info.RecordWrite(listed, clock.MergeUtcNow(info.TimeStamp));
         }
         else
         {
-            info.RecordRead(self, clock.MergeUtcNow(info.TimeStamp));
+            info.RecordRead(listed, clock.MergeUtcNow(info.TimeStamp));
         }
 
         return access(own);

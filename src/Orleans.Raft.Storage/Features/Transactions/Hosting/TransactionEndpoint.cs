@@ -33,6 +33,10 @@ internal sealed class TransactionEndpoint(Dictionary<string, IParticipant> parti
         all[stateName] = participant;
     }
 
+    /// <summary>The participant of an activation's state; null if that is in another storage.</summary>
+    public static IParticipant? Find(IGrainContext activation, string stateName) =>
+        activation.GetComponent<Dictionary<string, IParticipant>>()?.GetValueOrDefault(stateName);
+
     /// <inheritdoc/>
     public Task SettleAsync(string stateName) =>
         Find(stateName)?.SettleAsync()

@@ -32,6 +32,7 @@ internal static class TransactionRegistration
             >()
         );
         services.AddSingleton(static silo => new RecentRefusals(silo.GetSummarizedLog<RecentRefusals>()));
+        services.AddSingleton<ShortcutAgent>();
         services.AddSummarizedLog<RecentRefusals>(["GrainType"]);
         services.AddSummarizedLog<GrainPeers>(["GrainType"]);
         services.AddSummarizedLog<TransactionSweeper>([]);
