@@ -534,11 +534,24 @@ public sealed class LayoutTests
         ),
         new(
             "forgotten id of a collection",
-            "---",
+            "-++",
             "new()",
             Owner,
             Owner.Replace("Owner {;}", "Owner {;} [1] Lines V {;}")
                 + "[G] class Lines : List<int> { [0] int A {;} public string Name {;} }"
+        ),
+        new(
+            "property of a collection",
+            "+ww",
+            """new() { V = new() { Name = "x" } }""",
+            Holding("Lines") + "[G] class Lines : List<int> { [0] string Name {;} }" + Before("new() { V = [] }")
+        ),
+        new("list that begins with an element", "+w+", "new()", "[G] class S { [0] List<int> V {;} = [7]; }"),
+        new(
+            "omitted value that is not the initial one",
+            "+w+",
+            "new() { V = 5 }",
+            "[G] class S { [System.ComponentModel.DefaultValue(5)] [0] int V {;} }" + Before("new() { V = 4 }")
         ),
         new(
             "field of a collection",

@@ -104,7 +104,8 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         throw new RaftException(
             $"State {id} was not written, because {writer.SerializerId} would lose or change {Listed(lost)}. "
                 + "Make the serializer store that, as by [Id(…)], a public setter or [JsonDerivedType], "
-                + $"and give no member an initial value whose 0 or null it omits. {ContentRemedyOf(writer)} "
+                + "let collections begin empty, and give no member an initial value whose 0 or null it omits. "
+                + $"{ContentRemedyOf(writer)} "
                 + "If a member is not meant to be stored, add its name to "
                 + $"RaftGrainStorageOptions.{nameof(IReleaseOptions.TransientMembers)}."
         );

@@ -1,4 +1,3 @@
-using System.Collections;
 using System.Collections.Concurrent;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
@@ -32,9 +31,6 @@ internal sealed record StoredMember(MemberInfo Info, string Key)
 
     /// <inheritdoc cref="MemberLayout.IsRequired"/>
     public bool IsRequired { get; init; }
-
-    /// <summary>The value for which payloads lack it, if that is not its type's default.</summary>
-    public object? Omitted { get; init; }
 }
 
 /// <summary>
@@ -258,23 +254,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             IsAbstract = type.IsAbstract,
             Unstored = fields.Unstored,
             IsExact = fields.AreAllExact,
-            Faults =
-            [
-                .. fields.Lost.Select(one => $"{StateComparison.FullNameOf(one)} is not stored. {HowToStore}"),
-                .. from one in members.Zip(layouts)
-                where
-                    one.Second.Merges
-                    && one.First.Type.IsAssignableTo(typeof(IEnumerable))
-                    && !one.First.Type.IsAssignableTo(typeof(IDictionary))
-                    && StateShapes.ElementOf(one.First.Type) is { } element
-                    && !one.First.Type.IsAssignableTo(typeof(ISet<>).MakeGenericType(element))
-                select $"{StateShapes.NameOf(type)}.{one.Second.Name} gains its initial elements with each read. Let "
-                    + "it begin empty.",
-                .. from one in members
-                where !InitialValues.IsDefault(one.Omitted, one.Type) && !initials.Is(one, one.Omitted)
-                select $"{StateShapes.NameOf(type)}.{one.Info.Name} is not stored if it has its [DefaultValue]. Let "
-                    + "it begin with that value.",
-            ],
+            Faults = [.. fields.Lost.Select(one => $"{StateComparison.FullNameOf(one)} is not stored. {HowToStore}")],
         };
     }
 

@@ -52,8 +52,6 @@ internal sealed class InitialValues(
             : MemberLayout.Varies;
     }
 
-    public bool Is(StoredMember member, object? value) => $"{ValueOf(member, _first)}" == $"{value}";
-
     public static bool IsDefault(object? value, Type declared) =>
         value is null
         || (

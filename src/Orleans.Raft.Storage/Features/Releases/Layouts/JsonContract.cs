@@ -1,4 +1,3 @@
-using System.Reflection;
 using Orleans.Raft.Storage.States;
 using Orleans.Storage;
 
@@ -22,16 +21,6 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
             .OfType<T>()
             .FirstOrDefault();
 
-    /// <summary>
-    /// A type of .NET or Orleans. Some of Orleans' classes have members that JSON does not read back.
-    /// </summary>
-    protected static TypeLayout PlainOf(Type type) =>
-        TypeLayout.Plain with
-        {
-            IsExact =
-                SimpleValues.IsSimple(type) || type == typeof(byte[]) || type.IsAssignableTo(typeof(IAddressable)),
-        };
-
     protected static string[] WithoutConstructor(Type type) =>
         [
             $"{StateShapes.NameOf(type)} can't be read, because the serializer has no constructor for it. Give it a "
@@ -53,7 +42,6 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
                     type.IsArray && !type.IsSZArray ? Nested(element, type.GetArrayRank() - 1) : element
                 ),
             ],
-            Faults = OwnMembersOf(type),
         };
 
     // A key is a text, so an enum in it is stored by its name.
@@ -65,7 +53,6 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
                 new("", StoredValue.Keys, key.IsEnum ? Use(key, "by name", one => EnumOf(one, KeyOf)) : Use(key)),
                 Part(StoredValue.Values, value),
             ],
-            Faults = OwnMembersOf(type),
         };
 
     /// <summary>The name of a collection whose elements, or values, are stored in another way than elsewhere.</summary>
@@ -94,19 +81,4 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
         map[value] = 1;
         return StoredOf(type, map)?.Parts is [var only] ? only.Key : $"{value}";
     }
-
-    private string[] OwnMembersOf(Type collection) =>
-        [
-            .. from level in DeclaredStates.BasesOf(collection).Prepend(collection)
-            where StateComparison.IsOfApplication(level) && !level.IsArray
-            from property in level.GetProperties(StateComparison.Own & ~BindingFlags.NonPublic)
-            let field = level.GetField($"<{property.Name}>k__BackingField", StateComparison.Own)
-            where
-                field is not null
-                && property.CanWrite
-                && Shapes.IsMeantToBeStored(field)
-                && StateShapes.ElementOf(field.FieldType) is null
-            select $"{StateComparison.FullNameOf(field)} is not stored, because JSON stores only the elements of a "
-                + "collection. Make the collection a member.",
-        ];
 }

@@ -67,7 +67,7 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
             IsPlain(type) && !json.Converters.Any(one => StateShapes.MayBeStored(one.GetType()) && one.CanConvert(type))
         )
         {
-            return PlainOf(type);
+            return TypeLayout.Plain;
         }
 
         var contract = json.ContractResolver.ResolveContract(type);
@@ -211,7 +211,6 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
                     IsRequired =
                         (property.IsRequiredSpecified ? property.Required : contract.ItemRequired)
                             is not (null or Required.Default),
-                    Omitted = defaults is DefaultValueHandling.Ignore ? property.DefaultValue : null,
                 }
             );
         }

@@ -70,7 +70,7 @@ internal sealed class SystemTextJsonContract(
             IsPlain(type) && !json.Converters.Any(one => StateShapes.MayBeStored(one.GetType()) && one.CanConvert(type))
         )
         {
-            return PlainOf(type);
+            return TypeLayout.Plain;
         }
 
         var info = json.GetTypeInfo(type);
