@@ -84,11 +84,11 @@ public sealed class ContentPropertyTests
         }
     }
 
-    // Shape 0 shares a collection, 1 makes a cycle, and 2 has no tag.
+    // Shape 0 shares a collection, 1 makes a cycle, 2 has no tag, and 3 shares an object.
     private static string Source(string value, string numbers) =>
         $$"""
             [G] sealed class S { [0] Dictionary<string, {{value}}> Tags {;} [1] List<S> Replies {;}
-                [2] {{numbers}} First {;} [3] {{numbers}} Second {;} [4] S Parent {;} }
+                [2] {{numbers}} First {;} [3] {{numbers}} Second {;} [4] S Parent {;} [5] S Best {;} }
             public static class T {
                 public static S Make(string key, string text, int depth, int shape) {
                     var root = new S { Tags = new() { [key] = text, ["half \ufffd"] = "en" }, First = new([1]), Second = new([2]) };
@@ -96,11 +96,13 @@ public sealed class ContentPropertyTests
                     if (shape == 2) root.Tags = null;
                     for (var last = root; depth-- > 0; last = last.Replies[0])
                         last.Replies = [new S { Parent = shape == 1 ? last : null }];
+                    if (shape == 3) root.Best = root.Replies?[0];
                     return root;
                 }
                 public static void Show(S s, System.Text.StringBuilder text, int level) {
                     foreach (var (key, tag) in s.Tags ?? []) text.Append($"{key}={tag.GetType().Name} {tag};");
                     text.Append($"{level}: {s.First?.Sum()} {s.Second?.Sum()} {s.Parent?.Replies[0] == s};");
+                    text.Append($"{s.Replies?.IndexOf(s.Best)};");
                     foreach (var reply in s.Replies ?? []) Show(reply, text, level + 1);
                 }
             }

@@ -22,6 +22,8 @@ public sealed class LayoutTests
     private const string Line = "[G] class L { [0] int A {;} [1] int B {;} }";
     private const string Swapped = "[G] class L { [1] int A {;} [0] int B {;} }";
     private const string One = "new L { A = 1, B = 2 }";
+    private const string SharedLine = $"{One} is var l ? new() {{ Second = l, Third = l }} : null";
+    private const string FixedLine = "[G] class L { [0] int A { get; init; } [1] int B { get; init; } }";
     private const string Card = "[G] abstract class P { [0] int Sum {;} } [G] class Card : P { [0] string No {;} }";
     private const string Transparent =
         "[SerializerTransparent] public abstract class B { } [G] class D : B { [0] L V {;} }";
@@ -331,6 +333,27 @@ public sealed class LayoutTests
             $"new() {{ First = {One}, Second = {One} }}",
             Sharing("[0] L First {;}"),
             Sharing("")
+        ),
+        new("shared object", "++w", SharedLine, Sharing("")),
+        new("shared object with references", "..+", SharedLine, Sharing("") + With(Preserve)),
+        new("shared object that can't change", "+++", SharedLine, Sharing("").Replace(Line, FixedLine)),
+        new(
+            "list that copies of a record share",
+            "+++",
+            "new R(1, [5]) is var r ? new() { V = [r, r with { N = 2 }] } : null",
+            Holding("List<R>") + "[G] record R(int N, List<int> Items);"
+        ),
+        new(
+            "text and number behind object",
+            "+.w",
+            """new() { V = new() { ["name"] = "tea", ["count"] = 3 } }""",
+            Holding("Dictionary<string, object>")
+        ),
+        new(
+            "element behind object",
+            "..+",
+            "new() { V = System.Text.Json.JsonSerializer.SerializeToElement(3) }",
+            Holding("object")
         ),
         new("typed id", "..+", "new() { V = 7 }", Holding("int"), Holding("Id") + TypedId("v.V")),
         new(
@@ -902,7 +925,7 @@ public sealed class LayoutTests
         new(
             "shared references removed",
             "..-",
-            $"{One} is var l ? new() {{ Second = l, Third = l }} : null",
+            SharedLine,
             Sharing("") + With(Preserve),
             Sharing("")
         ),

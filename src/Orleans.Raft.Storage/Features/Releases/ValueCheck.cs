@@ -19,6 +19,8 @@ internal sealed class ValueCheck(Contract? contract, ICollection<string> transie
 
     // The members that the comparison does not treat like others, by their full names.
     private readonly ConcurrentDictionary<string, Leeway> _leeway = new();
+
+    // The classes that have been explored, and whether their objects have an identity.
     private readonly ConcurrentDictionary<Type, bool> _explored = new();
 
     // What UTF-8 has in place of half a surrogate pair. It can make two keys of a dictionary the same.
@@ -64,6 +66,10 @@ internal sealed class ValueCheck(Contract? contract, ICollection<string> transie
         };
 
     /// <inheritdoc/>
+    /// <remarks>Collections count by their content, because each copy of a record shares its lists.</remarks>
+    public bool HasIdentity(Type type) => _explored.GetValueOrDefault(type);
+
+    /// <inheritdoc/>
     public void Explore(Type type)
     {
         if (_explored.ContainsKey(type))
@@ -81,7 +87,7 @@ internal sealed class ValueCheck(Contract? contract, ICollection<string> transie
         Allow(fields?.Filled ?? [], Leeway.Filled);
         Allow(fields?.Upgraded ?? [], Leeway.Upgraded);
         Allow(ignored, Leeway.Transient);
-        _explored[type] = true;
+        _explored[type] = fields is { CanChange: true };
     }
 
     // Orleans' own classes are stored as Orleans means them to be.

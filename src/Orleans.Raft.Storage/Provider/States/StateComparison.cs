@@ -20,6 +20,9 @@ internal interface IComparisonRules
 
     /// <summary>Whether a value in a member may have become another.</summary>
     bool IsOnPurpose(string member, object? original, object? copy);
+
+    /// <summary>Whether an object of a class that two members share must remain one object.</summary>
+    bool HasIdentity(Type type);
 }
 
 /// <summary>Finds the members of a state that a round trip through a serializer has lost or changed.</summary>
@@ -40,7 +43,9 @@ internal sealed class StateComparison
     // A queue, since a linked structure can be deeper than the stack.
     private readonly Queue<(object? Original, object? Copy, Place Place)> _open = new();
     private readonly HashSet<Pair> _seen = [];
-    private readonly Dictionary<object, object?> _copies = new(ReferenceEqualityComparer.Instance);
+
+    // The first copy of each object, by the object and its scope.
+    private readonly Dictionary<Pair, object?> _copies = [];
 
     private ICollection<string> Transient { get; init; } = [];
 
@@ -59,7 +64,7 @@ internal sealed class StateComparison
     public static SortedDictionary<string, string> FindChanged<T>(T original, T copy, ICollection<string> transient) =>
         new StateComparison { Transient = transient }.Run(original, copy);
 
-    /// <summary>The same by rules. Two members may then get a copy each of an object that they have shared.</summary>
+    /// <summary>The same by rules.</summary>
     public static SortedDictionary<string, string> FindChangedBy<T>(IComparisonRules rules, T original, T copy) =>
         new StateComparison { Rules = rules }.Run(original, copy);
 
@@ -135,23 +140,29 @@ internal sealed class StateComparison
     private SortedDictionary<string, string> Run(object? original, object? copy)
     {
         var changed = new SortedDictionary<string, string>(StringComparer.Ordinal);
-        _open.Enqueue((original, copy, new Place(null, "$", "the state itself")));
+        var root = new Place(null, "$", "the state itself");
+
+        // Orleans' classes around a state hold several versions of it, or its events. Those may share objects.
+        var isWrapped = Rules is not null && original is not null && ShapeOf(original.GetType()).IsWrapper;
+        root.Scope = isWrapped ? null : root;
+        _open.Enqueue((original, copy, root));
         while (_open.TryDequeue(out var next))
         {
             var place = next.Place;
-            if (!MayMatch(Present(next.Original), Present(next.Copy), place))
+            var differs = !MayMatch(Present(next.Original), Present(next.Copy), place);
+            if (!differs && !IsNoLongerShared(next.Original, next.Copy, place))
             {
-                if (
-                    !changed.ContainsKey(place.Member)
-                    && Rules?.IsOnPurpose(place.Member, next.Original, next.Copy) is not true
-                )
-                {
-                    changed[place.Member] = place.Path;
-                }
+                continue;
             }
-            else if (Rules is null && IsNoLongerShared(next.Original, next.Copy) && !changed.ContainsKey(place.Member))
+
+            if (
+                !changed.ContainsKey(place.Member)
+                && Rules?.IsOnPurpose(place.Member, next.Original, next.Copy) is not true
+            )
             {
-                changed[place.Member] = $"{place.Path}, an object that it shares with another member";
+                changed[place.Member] = differs
+                    ? place.Path
+                    : $"{place.Path}, an object that it shares with another member";
             }
         }
 
@@ -222,7 +233,13 @@ internal sealed class StateComparison
             var other = field.GetValue(copy);
             if (!AreSamePlainValue(one, other))
             {
-                _open.Enqueue((one, other, new Place(place, step, name ?? place.Member)));
+                var part = new Place(place, step, name ?? place.Member);
+                if (name is not null)
+                {
+                    part.Scope ??= place;
+                }
+
+                _open.Enqueue((one, other, part));
             }
         }
 
@@ -230,11 +247,22 @@ internal sealed class StateComparison
     }
 
     // Sharing an object that cannot change has no effect.
-    private bool IsNoLongerShared(object? original, object? copy) =>
-        original is not (null or Array { Length: 0 } or Delegate or GrainReference)
-        && ShapeOf(original.GetType()).IsChangeable
-        && !_copies.TryAdd(original, copy)
-        && _copies[original] != copy;
+    private bool IsNoLongerShared(object? original, object? copy, Place place)
+    {
+        if (original is null or Array { Length: 0 } or Delegate or GrainReference || place.Scope is null)
+        {
+            return false;
+        }
+
+        var type = original.GetType();
+        if (!ShapeOf(type).IsChangeable || Rules?.HasIdentity(type) is false)
+        {
+            return false;
+        }
+
+        var key = new Pair(original, place.Scope);
+        return !_copies.TryAdd(key, copy) && _copies[key] != copy;
+    }
 
     private bool ItemsMayMatch(IEnumerable original, IEnumerable copy, bool isUnordered, Place place)
     {
@@ -287,6 +315,9 @@ internal sealed class StateComparison
     {
         public string Member => member;
 
+        /// <summary>The place within which shared objects must stay shared; null if they need not.</summary>
+        public Place? Scope { get; set; } = parent?.Scope;
+
         public string Path
         {
             get
@@ -309,9 +340,9 @@ internal sealed class StateComparison
     }
 
     /// <summary>Two objects, by identity.</summary>
-    private readonly record struct Pair(object Original, object Copy)
+    private readonly record struct Pair(object Original, object Other)
     {
-        public bool Equals(Pair other) => Original == other.Original && Copy == other.Copy;
+        public bool Equals(Pair other) => Original == other.Original && Other == other.Other;
 
         public override int GetHashCode() => RuntimeHelpers.GetHashCode(Original);
     }
@@ -364,7 +395,10 @@ internal sealed class StateComparison
                 !type.IsValueType
                 && type.Namespace is not ("System.Collections.Immutable" or "System.Collections.Frozen")
                 && (IsCollection || Fields.Exists(static one => !one.Field.IsInitOnly));
+            IsWrapper = IsOfOrleans(type);
         }
+
+        public bool IsWrapper { get; }
 
         public bool IsChangeable { get; }
 

@@ -85,6 +85,7 @@ internal sealed class ClassFields
         ];
         Unstored = [.. fields.Where(one => !touched.Contains(one)).Select(StateComparison.NameOf)];
         AreAllExact = fields.All(exact.Contains);
+        CanChange = StateComparison.IsOfApplication(type) && touched.Any(static one => !one.IsInitOnly);
 
         IEnumerable<FieldInfo> Own(FieldInfo field) => byName[(field.DeclaringType, field.Name)];
     }
@@ -101,6 +102,9 @@ internal sealed class ClassFields
     public string[] Unstored { get; }
 
     public bool AreAllExact { get; }
+
+    /// <summary>Whether a stored field can be set after its object was created.</summary>
+    public bool CanChange { get; }
 
     // Code that loads an object may go on to change it.
     private static bool MayChangeField(Instruction instruction) =>
