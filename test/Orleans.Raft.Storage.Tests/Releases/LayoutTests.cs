@@ -535,6 +535,35 @@ public sealed class LayoutTests
             "new() { V = [1] }",
             Hooked("[0] List<int> V {;} HashSet<int> _all;", "_all = [.. V]")
         ),
+        Private("cache that a query fills", "+++", "public object Use() => (_p ??= [.. V]).Contains(1);"),
+        Private(
+            "cache that is reset",
+            "+++",
+            "public object Use() => _p ??= V.ToList(); public void Add(int n) { V.Add(n); _p = null; }"
+        ),
+        Private(
+            "field behind an ignored property",
+            "+++",
+            "[Nj.JsonIgnore, Sj.JsonIgnore] public IEnumerable<int> P => _p; public void Use() => _p = [5];"
+        ),
+        Private(
+            "field that an ignored property only uses",
+            "---",
+            "[Nj.JsonIgnore, Sj.JsonIgnore] public int Count => _p.Count; public void Use() => _p = [5];"
+        ),
+        Private("list that is created late", "---", "public object Use() { (_p ??= []).Add(V[0]); return V; }"),
+        Private("copy that a command keeps", "---", "public void Use() { _p ??= [.. V]; V.Clear(); }"),
+        Private("copy that is kept beside a change", "---", "public object Use() { _p ??= [.. V]; return V = []; }"),
+        new(
+            "field for another serializer behind an ignored property",
+            "-+-",
+            Paid,
+            Cents,
+            Cents.Replace(
+                "Cents {;}",
+                "Cents {;} [Nj.JsonProperty] List<int> _p; [Nj.JsonIgnore, Sj.JsonIgnore] public List<int> P => _p;"
+            )
+        ),
         new(
             "hook that upgrades nested objects",
             "+++",
@@ -1221,6 +1250,16 @@ public sealed class LayoutTests
 
     private static Case Changed(string name, string verdicts, string value, string source, string from, string to) =>
         new(name, verdicts, $"new() {{ V = {value} }}", Holding("L") + source, Holding("L") + source.Replace(from, to));
+
+    // A class with a private field that no serializer stores. If it is to start, a state with a value there is written.
+    private static Case Private(string name, string verdicts, string members)
+    {
+        var source =
+            $"[G] class S {{ [0] List<int> V {{;}} List<int> _p; {members} public S Used() {{ Use(); return this; }} }}";
+        return verdicts is "+++"
+            ? new(name, verdicts, "new S { V = [1] }.Used()", source)
+            : new(name, verdicts, "new() { V = [1] }", Holding("List<int>"), source);
+    }
 
     private static Case Inside(string type, string value, string more = "") =>
         new(

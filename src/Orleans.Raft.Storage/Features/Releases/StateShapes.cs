@@ -170,15 +170,15 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
             );
 
     /// <summary>Whether an attribute says that a field is transient.</summary>
-    public static bool IsIgnored(FieldInfo field) =>
-        AttributesOf(field)
-            .Any(static one =>
-                one is not JsonIgnoreAttribute { Condition: not JsonIgnoreCondition.Always }
-                && one.GetType().Name
-                    is nameof(NonSerializedAttribute)
-                        or nameof(JsonIgnoreAttribute)
-                        or "IgnoreDataMemberAttribute"
-            );
+    public static bool IsIgnored(FieldInfo field) => AttributesOf(field).Any(Excludes);
+
+    /// <summary>Whether an attribute says that its member is transient.</summary>
+    public static bool Excludes(Attribute attribute) =>
+        attribute is not JsonIgnoreAttribute { Condition: not JsonIgnoreCondition.Always }
+        && attribute.GetType().Name
+            is nameof(NonSerializedAttribute)
+                or nameof(JsonIgnoreAttribute)
+                or "IgnoreDataMemberAttribute";
 
     // The finalizer of an object with made-up members could throw, which would end the process.
     public static bool OwnsResources(Type type) =>

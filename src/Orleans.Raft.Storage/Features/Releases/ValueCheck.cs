@@ -86,6 +86,7 @@ internal sealed class ValueCheck(Contract? contract, ICollection<string> transie
         var fields = contract?.FieldsOf(type);
         Allow(fields?.Filled ?? [], Leeway.Filled);
         Allow(fields?.Upgraded ?? [], Leeway.Upgraded);
+        Allow(fields?.Temporary ?? [], Leeway.Transient);
         Allow(ignored, Leeway.Transient);
         _explored[type] = fields is { CanChange: true };
     }
@@ -119,7 +120,7 @@ internal sealed class ValueCheck(Contract? contract, ICollection<string> transie
         /// <inheritdoc cref="ClassFields.Upgraded"/>
         Upgraded,
 
-        /// <summary>An attribute excludes it.</summary>
+        /// <summary>It is not meant to be stored.</summary>
         Transient,
     }
 }
