@@ -67,6 +67,32 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
         Assert.Contains("[JsonPropertyName(\"amount\")]", refusal);
     }
 
+    [Fact]
+    public async Task A_durable_collection_is_compared_with_the_class_that_it_had_under_another_name()
+    {
+        var kind = Release.Unlisted.Shown.Single(static one => one.StateName is "*savings/savings/1");
+        var former = Release.LayoutOf(kind with { Stored = typeof(Deposit) }, kind.Serializer!.Id)!;
+        var history = ReleaseHistory.Empty.With(ReleaseHistory.Empty.Of(kind.Name) with { Layouts = [former] });
+
+        var check = await Release.CheckAsync(history, Release.Serializers.LikelyWriter, StateSearch.Blind);
+
+        Assert.Contains($"{typeof(Deposit)}.Amount is gone, and Cents is new", check.Refusal);
+    }
+
+    [Fact]
+    public void A_member_of_the_type_object_in_a_binary_journal_brings_every_class()
+    {
+        var ofEvent = Release.Unlisted.OfEvent(Services.GetRequiredService<TypeConverter>().Format(typeof(Notice)))!;
+        var binary = ofEvent.Serializer!;
+        var kind = new DeclaredKind(GrainType.Create(UnlistedKinds.Journals), "*notices", typeof(Notice))
+        {
+            Serializer = binary,
+        };
+
+        Assert.Contains($"{typeof(Refund)}", Release.LayoutOf(kind, binary.Id)!.Types.Keys);
+        Assert.DoesNotContain($"{typeof(Refund)}", Release.LayoutOf(ofEvent, binary.Id)!.Types.Keys);
+    }
+
     private async Task<string?> RefusalIfStoredAsAsync(Type type, string key)
     {
         var store = new HistoryStore(Services.GetRequiredKeyedService<GroupRouter>(Provider));
@@ -77,7 +103,7 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
         var writer = Release.Serializers.LikelyWriter;
         Assert.Null((await Release.CheckAsync(history, writer, StateSearch.Blind)).Refusal);
 
-        var kind = history.Kinds.Single(IsOwn);
+        var kind = history.Kinds.Single(one => IsOwn(one) && one.StateName.Contains(type.Name));
         var layout = Assert.Single(kind.AllLayouts);
         var own = layout.Types[$"{type}"];
         layout.Types[$"{type}"] = own with { Members = [Assert.Single(own.AllMembers) with { Key = key }] };
@@ -138,6 +164,11 @@ public sealed record Notice(object Content);
 public sealed class Saving
 {
     public int Cents { get; set; }
+}
+
+public sealed class Deposit
+{
+    public int Amount { get; set; }
 }
 
 public interface ISavingsGrain : IGrainWithStringKey

@@ -50,7 +50,7 @@ internal sealed class Release(
 )
 {
     private readonly ConcurrentDictionary<SerializerId, Contract?> _contracts = new();
-    private readonly ConcurrentDictionary<(Type, SerializerId, KindSerializer?), StateLayout?> _layouts = new();
+    private readonly ConcurrentDictionary<(Type, SerializerId, GrainType), StateLayout?> _layouts = new();
 
     public string Provider => provider;
 
@@ -78,7 +78,7 @@ internal sealed class Release(
         field ??= new(provider, Classes, Kinds.Select(static one => one.Name).ToHashSet(), services);
 
     /// <summary>The classes that are stored outside of states.</summary>
-    public UnlistedKinds Unlisted => field ??= new(this, Classes.Values, services);
+    public UnlistedKinds Unlisted => field ??= new(this, Classes, services);
 
     // Orleans' generated code names every assembly that has serializable classes.
     public StateShapes Shapes =>
@@ -127,7 +127,7 @@ internal sealed class Release(
     /// <summary>Null if this release has no class or no contract for that serializer id.</summary>
     public StateLayout? LayoutOf(DeclaredKind kind, SerializerId id) =>
         _layouts.GetOrAdd(
-            (kind.Stored, id, kind.Serializer),
+            (kind.Stored, id, kind.Serializer is null ? default : kind.GrainType),
             static (key, one) => one.Self.FindLayout(one.Kind, key.Item2),
             (Self: this, Kind: kind)
         );

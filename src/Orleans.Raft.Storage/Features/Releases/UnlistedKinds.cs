@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
@@ -26,13 +27,14 @@ internal sealed record GuardedProvider(string Name)
 /// collections (docs/safety/states.md#unlisted-kinds).
 /// </summary>
 /// <remarks>
-/// Each class is a kind in a provider's history, named like one of the <see cref="OpenedKinds"/>. Its values have no
-/// tags and can't be listed, so a release that would misread any value of the class does not start.
+/// Each class is a kind in a provider's history, named like one of the <see cref="OpenedKinds"/>. So is each type
+/// argument of a collection that a constructor names. The values have no tags and can't be listed, so a release that
+/// would misread any value of a kind does not start.
 /// </remarks>
 /// <param name="release">The release.</param>
-/// <param name="grains">The application's grain classes.</param>
+/// <param name="grains">The application's grain classes by their types.</param>
 /// <param name="services">The silo's services.</param>
-internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, IServiceProvider services)
+internal sealed class UnlistedKinds(Release release, IReadOnlyDictionary<GrainType, Type> grains, IServiceProvider services)
 {
     /// <summary>Stands for the grain type in the kind of an event.</summary>
     public const string Events = "orleans-raft-events";
@@ -46,11 +48,7 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
     private readonly ConcurrentDictionary<string, DeclaredKind?> _events = new(StringComparer.Ordinal);
 
     /// <summary>The kinds that the grain classes show.</summary>
-    public DeclaredKind[] Shown =>
-        field ??=
-            GuardedProvider.FirstOf(services) == release.Provider
-                ? [.. grains.SelectMany(JournaledBy).Distinct().Select(OfJournal).OfType<DeclaredKind>()]
-                : [];
+    public DeclaredKind[] Shown => field ??= [.. FindShown().DistinctBy(static one => one.Name)];
 
     private KindSerializer Binary =>
         field ??= new(
@@ -82,7 +80,11 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
         }
 
         var type = EventReader.TryResolve(services.GetRequiredService<TypeConverter>(), name);
-        kind = type is null ? null : Create(Events, $"{OpenedKinds.Mark}{name}", type, Binary);
+        if (type is not null && HasOwnClass(type))
+        {
+            kind = Create(Events, $"{OpenedKinds.Mark}{name}", type, Binary);
+        }
+
         if (_events.Count < MaxNames)
         {
             _events[name] = kind;
@@ -107,29 +109,37 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
     }
 
     // A class keeps its collections in fields, whether its constructor gets them or looks them up.
-    private static IEnumerable<Type> JournaledBy(Type grain)
+    private static IEnumerable<(string Name, Type Type)> JournaledBy(GrainType type, Type grain)
     {
-        if (!DeclaredStates.HasJournal(grain))
-        {
-            return [];
-        }
-
-        var collections = DeclaredStates
+        var fields = DeclaredStates
             .BasesOf(grain)
             .Prepend(grain)
-            .SelectMany(static level => level.GetFields(StateComparison.Own))
-            .Select(static one => one.FieldType)
-            .Where(DeclaredStates.IsOfJournaling);
-        var states = DeclaredStates
-            .ParametersOf(grain)
-            .Where(static one => one.IsDefined(typeof(FromKeyedServicesAttribute), inherit: true))
-            .Select(static one => one.ParameterType)
-            .Where(static one => StateComparison.IsOfOrleans(one));
-        return collections.Concat(states).SelectMany(static one => one.GenericTypeArguments);
+            .SelectMany(static level => level.GetFields(StateComparison.Own));
+        var collections = fields.Select(static one => one.FieldType).Where(DeclaredStates.IsOfJournaling).ToList();
+        foreach (var parameter in DeclaredStates.ParametersOf(grain))
+        {
+            var keyed = parameter.GetCustomAttribute<FromKeyedServicesAttribute>();
+            if (keyed is null || !StateComparison.IsOfOrleans(parameter.ParameterType))
+            {
+                continue;
+            }
+
+            // The journal has the values under this key, whatever their class is called in the next release.
+            collections.Add(parameter.ParameterType);
+            foreach (var (place, stored) in parameter.ParameterType.GenericTypeArguments.Index())
+            {
+                yield return ($"{OpenedKinds.Mark}{type}/{keyed.Key}/{place}", stored);
+            }
+        }
+
+        foreach (var stored in collections.SelectMany(static one => one.GenericTypeArguments).Where(HasOwnClass))
+        {
+            yield return (OpenedKinds.NameOf(stored), stored);
+        }
     }
 
     private static DeclaredKind? Create(string holder, string name, Type type, KindSerializer? serializer) =>
-        serializer is not null && !type.ContainsGenericParameters && HasOwnClass(type)
+        serializer is not null && !type.ContainsGenericParameters
             ? new(GrainType.Create(holder), name, type) { Serializer = serializer }
             : null;
 
@@ -138,5 +148,16 @@ internal sealed class UnlistedKinds(Release release, IEnumerable<Type> grains, I
             ? HasOwnClass(type.GetElementType()!)
             : StateShapes.MayBeStored(type) || type.GenericTypeArguments.Any(HasOwnClass);
 
-    private DeclaredKind? OfJournal(Type type) => Create(Journals, OpenedKinds.NameOf(type), type, Journal);
+    private IEnumerable<DeclaredKind> FindShown()
+    {
+        if (GuardedProvider.FirstOf(services) != release.Provider)
+        {
+            return [];
+        }
+
+        var journaled = grains
+            .Where(static one => DeclaredStates.HasJournal(one.Value))
+            .SelectMany(static one => JournaledBy(one.Key, one.Value));
+        return journaled.Select(one => Create(Journals, one.Name, one.Type, Journal)).OfType<DeclaredKind>();
+    }
 }

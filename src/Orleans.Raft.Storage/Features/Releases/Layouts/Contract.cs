@@ -75,7 +75,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     public StateLayout LayoutOf(DeclaredKind kind, uint serializerId)
     {
         // Any class fits into a member of the type object. Those that an event really has there are kinds of their own.
-        var omitsAny = kind.Serializer is not null;
+        var omitsAny = kind.Name.GrainType is UnlistedKinds.Events;
         var (root, types) = Reach(kind.Stored, type => omitsAny && type.Runtime == typeof(object) ? [] : type.Named);
         if (omitsAny && types.TryGetValue(StateShapes.NameOf(typeof(object)), out var any))
         {
