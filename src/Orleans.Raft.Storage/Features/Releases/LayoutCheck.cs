@@ -12,8 +12,8 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
     public const int MaxShown = 10;
 
     private const string HowToReplace =
-        "  - Or keep the class as it was, and add a new one. The silo can't look for affected values of this class, "
-        + "so accept the loss below if you know that none is stored.";
+        "  - Or keep the class as it was, and add a new one, with a durable collection of its own if it is in one. The "
+        + "silo can't look for affected values of this class, so accept the loss below if you know that none is stored.";
 
     private ISet<string> Accepted => release.Options.AcceptStateLoss;
 

@@ -161,8 +161,10 @@ internal sealed class ClassFields
                     continue;
                 }
 
-                var sinceTest = code[..at].SkipWhile(one => !Uses(one, field));
-                if (!IsQuery(method, field) || !sinceTest.Any(one => Reads(one, stored)))
+                var afterTest = code[..at]
+                    .SkipWhile(one => !Uses(one, field))
+                    .SkipWhile(static one => one.Code.FlowControl is not FlowControl.Cond_Branch);
+                if (!IsQuery(method, field) || !afterTest.Any(one => Reads(one, stored)))
                 {
                     return false;
                 }
