@@ -67,14 +67,14 @@ internal sealed partial class ClusterCheck(
     )
     {
         var id = release.IdOf(writer, Selectors.Codes.Values);
-        var isRunning =
-            history.Releases?.Any(one =>
-                one.Id == id && one.Silos.Any(silo => silo == _host.Silo || !_host.Peers.IsGone(silo))
-            )
-            is true;
-        var search = seesStates
-            ? _search = new(kind => ListAsync(kind, writer, cancellationToken), _search)
-            : StateSearch.Blind;
+        var isRunning = (history.Releases ?? []).Any(one => one.Id == id && one.Silos.Any(IsAlive));
+        var search = StateSearch.Blind;
+        if (seesStates)
+        {
+            _search = new(kind => ListAsync(kind, writer, cancellationToken), _search);
+            search = _search;
+        }
+
         if (seesStates && !_hasListedTypes && release.Opened.DependOnArguments)
         {
             await foreach (var type in _store.ListTypesAsync(cancellationToken))
@@ -138,26 +138,20 @@ internal sealed partial class ClusterCheck(
     public async Task AnnounceStoredKindsAsync(CancellationToken cancellationToken)
     {
         var stored = new List<KindName>();
-        foreach (
-            var kind in release
-                .Kinds.Select(static one => one.Name)
-                .Where(one => !Metadata.Known.Has(release.Provider, one))
-        )
+        var kinds = release.Kinds.Select(static one => one.Name);
+        foreach (var kind in kinds.Where(one => !Metadata.Known.Has(release.Provider, one)))
         {
-            stored.AddRange(
-                await _store
-                    .ListAsync(kind, RaftReadOptions.Linearizable, cancellationToken)
-                    .AnyAsync(cancellationToken)
-                    ? [kind]
-                    : []
-            );
+            var states = _store.ListAsync(kind, RaftReadOptions.Linearizable, cancellationToken);
+            if (await states.AnyAsync(cancellationToken))
+            {
+                stored.Add(kind);
+            }
         }
 
-        await (
-            stored is []
-                ? Task.CompletedTask
-                : Metadata.ChangeAsync(one => one.With(release.Provider, stored), cancellationToken)
-        );
+        if (stored.Count > 0)
+        {
+            await Metadata.ChangeAsync(one => one.With(release.Provider, stored), cancellationToken);
+        }
     }
 
     /// <summary>
@@ -216,26 +210,29 @@ internal sealed partial class ClusterCheck(
     // kinds.
     private IEnumerable<KindName> PreviousKinds(ReleaseHistory history)
     {
-        var own = release.Kinds.Select(static one => one.Name).ToHashSet();
-        return history.ReleaseOf(_host.Silo)?.Kinds
-            ?? (
-                IsHolder(_host.Silo)
-                    ? history.Releases is null
-                        ? history.Kinds.Select(static one => one.Name)
-                        : []
-                    : history
-                        .Releases?.LastOrDefault(one =>
-                            !one.Silos.Any(IsHolder)
-                            && one.Kinds.Length == own.Count
-                            && own.Except(one.Kinds).All(kind => !history.Has(kind))
-                        )
-                        ?.Kinds
-                        ?? []
-            );
+        if (history.ReleaseOf(_host.Silo) is { } previous)
+        {
+            return previous.Kinds;
+        }
 
-        bool IsHolder(string silo) =>
-            _host.Catalog?.Silos.Any(one => one.Silo == silo && Holders.Includes(one)) is true;
+        if (IsHolder(_host.Silo))
+        {
+            return history.Releases is null ? history.Kinds.Select(static one => one.Name) : [];
+        }
+
+        var own = release.Kinds.Select(static one => one.Name).ToHashSet();
+        var replaced = history.Releases?.LastOrDefault(one =>
+            !one.Silos.Any(IsHolder)
+            && one.Kinds.Length == own.Count
+            && own.Except(one.Kinds).All(kind => !history.Has(kind))
+        );
+        return replaced?.Kinds ?? [];
     }
+
+    private bool IsHolder(string silo) =>
+        _host.Catalog?.Silos.Any(one => one.Silo == silo && Holders.Includes(one)) is true;
+
+    private bool IsAlive(string silo) => silo == _host.Silo || !_host.Peers.IsGone(silo);
 
     private IAsyncEnumerable<KeyedRecord> RecordsOf(KindName kind, CancellationToken cancellationToken)
     {

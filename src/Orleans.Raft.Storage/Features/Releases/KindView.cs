@@ -33,8 +33,16 @@ internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistor
             select (other.Tag, members)
         ).ToDictionary();
 
-    public LayoutFamily? FamilyOf(SerializerId id) =>
-        _families.TryGetValue(id, out var known) ? known : _families[id] = release.FamilyOf(kind, id, history);
+    public LayoutFamily? FamilyOf(SerializerId id)
+    {
+        if (!_families.TryGetValue(id, out var family))
+        {
+            family = release.FamilyOf(kind, id, history);
+            _families[id] = family;
+        }
+
+        return family;
+    }
 
     /// <summary>The changes by which this release would misread a state.</summary>
     public Change[] FindMisread(StoredPayload stored)
@@ -104,9 +112,18 @@ internal sealed class KindView(Release release, DeclaredKind kind, ReleaseHistor
         }
 
         var next = contract.Parse(payload);
-        return members.CopyTo(next) is { Count: > 0 } lost ? (payload, null, [.. lost])
-            : contract.Format.Write(next) is { } whole ? (whole, comparison.Written.Tag, [])
-            : (payload, null, [.. members.All]);
+        var lost = members.CopyTo(next);
+        if (lost.Count > 0)
+        {
+            return (payload, null, [.. lost]);
+        }
+
+        if (contract.Format.Write(next) is not { } whole)
+        {
+            return (payload, null, [.. members.All]);
+        }
+
+        return (whole, comparison.Written.Tag, []);
     }
 
     /// <summary>

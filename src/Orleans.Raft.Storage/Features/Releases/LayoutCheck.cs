@@ -56,8 +56,11 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
         );
     }
 
-    private static string[]? With(string[]? known, IEnumerable<string> more) =>
-        (known ?? []).Union(more).ToArray() is var all && all.Length > (known?.Length ?? 0) ? all : known;
+    private static string[]? With(string[]? known, IEnumerable<string> more)
+    {
+        var all = (known ?? []).Union(more).ToArray();
+        return all.Length > (known?.Length ?? 0) ? all : known;
+    }
 
     private async Task CompareAsync(ReleaseCheck check, LayoutFamily family, List<StateLayout> layouts)
     {
@@ -102,34 +105,43 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
         }
 
         var all = open.Values.SelectMany(static one => one.Values).Reverse().DistinctBy(static one => one.Id).ToList();
-        var payloads = new Lazy<PayloadCheck>(() => release.PayloadCheckOf(kind, id));
-        var affecting = all is []
-            ? []
-            : await search.FindAsync(kind.Name, [.. all.Select(one => $"{id.Value} {one.Id}")], state =>
+        if (all.Count > 0)
+        {
+            var payloads = new Lazy<PayloadCheck>(() => release.PayloadCheckOf(kind, id));
+            var affecting = await search.FindAsync(kind.Name, [.. all.Select(NameOf)], state =>
                 from other in WritersOf(state, family)
                 from change in payloads.Value.FindAffecting(
                     family.From(other),
                     one => open[other.Tag].ContainsKey(one.Id),
                     state.Bytes
                 )
-                select $"{id.Value} {change.Id}"
+                select NameOf(change)
             );
-        if (all.Where(one => affecting.Contains($"{id.Value} {one.Id}")).Take(MaxShown).ToList() is [_, ..] harmful)
-        {
-            check.Refusals.Add(Explain(harmful));
+            var harmful = all.Where(one => affecting.Contains(NameOf(one))).Take(MaxShown).ToList();
+            if (harmful.Count > 0)
+            {
+                check.Refusals.Add(Explain(harmful));
+            }
         }
 
-        // What was found of this layout's states no longer holds when it writes again. A restart changes nothing.
-        var own = isRestart ? family.Own : family.Own with { Unneeded = null, Accepted = null };
-        var place = layouts.FindIndex(one => one.Tag == own.Tag && one.Serializer == own.Serializer);
         if (!isRestart)
         {
-            layouts.RemoveAll(one => one.Tag == own.Tag && one.Serializer == own.Serializer);
-            layouts.Insert(
-                place >= 0 && !layouts.Skip(place).Any(one => one.Serializer == own.Serializer) ? place : layouts.Count,
-                own
-            );
+            // What was found of this layout's states no longer holds when it writes again.
+            MakeLatest(layouts, family.Own with { Unneeded = null, Accepted = null });
         }
+
+        string NameOf(Change change) => $"{id.Value} {change.Id}";
+    }
+
+    // It keeps its place if no later layout has its serializer.
+    private static void MakeLatest(List<StateLayout> layouts, StateLayout own)
+    {
+        var place = layouts.FindIndex(IsOwn);
+        layouts.RemoveAll(IsOwn);
+        var isLatest = place >= 0 && !layouts.Skip(place).Any(one => one.Serializer == own.Serializer);
+        layouts.Insert(isLatest ? place : layouts.Count, own);
+
+        bool IsOwn(StateLayout one) => one.Tag == own.Tag && one.Serializer == own.Serializer;
     }
 
     // The search for an opened kind also brings the grain's states of other classes, which have other tags.
@@ -194,17 +206,17 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
         + $"[RaftStateVersion({StateVersions.Of(kind.Stored) + 1})], and declare a function "
         + "with RaftGrainStorageOptions.AddConversion. See 'Converting states' in the manual.";
 
-    private string Explain(List<Change> changes) =>
-        string.Join(
-            Environment.NewLine,
-            [
-                $"{kind}:",
-                .. changes.Select(static one => $"  - {one}. {one.Remedy}"),
-                kind.Serializer is null ? HowToConvert(kind) : HowToReplace,
-                "  - Or "
-                    + $"{(changes.Exists(static one => one.IsGuess) ? "say that the member was removed, and " : "")}give "
-                    + ""
-                    + $"the stored values up: {Release.HowToAccept(changes.Select(static one => one.Id))}.",
-            ]
-        );
+    private string Explain(List<Change> changes)
+    {
+        var removal = changes.Exists(static one => one.IsGuess) ? "say that the member was removed, and " : "";
+        var howToAccept = Release.HowToAccept(changes.Select(static one => one.Id));
+        string[] lines =
+        [
+            $"{kind}:",
+            .. changes.Select(static one => $"  - {one}. {one.Remedy}"),
+            kind.Serializer is null ? HowToConvert(kind) : HowToReplace,
+            $"  - Or {removal}give the stored values up: {howToAccept}.",
+        ];
+        return string.Join(Environment.NewLine, lines);
+    }
 }

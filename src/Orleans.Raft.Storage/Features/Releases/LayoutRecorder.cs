@@ -39,7 +39,8 @@ internal sealed partial class LayoutRecorder(
         var key = (kind.Name, serializer);
         if (!_attempts.TryGetValue(key, out var attempt) || attempt.IsFaulted || attempt.IsCanceled)
         {
-            attempt = _attempts[key] = AddAsync(kind, serializer);
+            attempt = AddAsync(kind, serializer);
+            _attempts[key] = attempt;
         }
 
         return attempt;

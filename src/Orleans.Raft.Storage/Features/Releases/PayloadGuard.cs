@@ -142,12 +142,13 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         }
 
         var tag = view.FamilyOf(serializer)?.Own.Tag ?? 0;
-        if (
-            !view.HasForeign
-            || await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken)
-                is not { Exists: true } record
-            || record.Open(out var plain) is not null
-        )
+        if (!view.HasForeign)
+        {
+            return (payload, tag);
+        }
+
+        var found = await router.ReadAsync(location, RaftReadOptions.Linearizable, cancellationToken);
+        if (found is not { Exists: true } record || record.Open(out var plain) is not null)
         {
             return (payload, tag);
         }
@@ -161,14 +162,17 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
             kept = ViewOf(kind).Keep(replaced, serializer, payload);
         }
 
-        return kept.Lost is []
-            ? (kept.Payload, kept.Layout ?? tag)
-            : throw new RaftException(
+        if (kept.Lost is not [])
+        {
+            throw new RaftException(
                 $"State {id} was not written, because it has values in "
                     + $"{string.Join(", ", kept.Lost.Select(static one => one.Place))}, which a later release has "
                     + "stored and this write would drop. Deploy that release again. "
                     + $"Or give those values up: {HowToAccept(kept.Lost)}."
             );
+        }
+
+        return (kept.Payload, kept.Layout ?? tag);
     }
 
     /// <inheritdoc/>
@@ -222,11 +226,10 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         else if (family.Find(stored.Layout) is null && RecentRefresh() is { Task.IsCompleted: false } refresh)
         {
             var rest = RefreshLimit - time.GetElapsedTime(refresh.Began);
-            await (
-                rest > TimeSpan.Zero
-                    ? refresh.Task.CompletesWithinAsync(rest, time, cancellationToken)
-                    : Task.CompletedTask
-            );
+            if (rest > TimeSpan.Zero)
+            {
+                await refresh.Task.CompletesWithinAsync(rest, time, cancellationToken);
+            }
         }
 
         if (ViewOf(kind).FindMisread(stored) is [])
@@ -235,7 +238,8 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         }
 
         await RefreshAsync(cancellationToken);
-        if (ViewOf(kind).FindMisread(stored) is [_, ..] changes)
+        var changes = ViewOf(kind).FindMisread(stored);
+        if (changes.Length > 0)
         {
             throw new RaftException(
                 $"State {id} was not read, because another release has written it, and this one would misread "
@@ -305,7 +309,12 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         lock (_unknown)
         {
             var isRecent = time.GetElapsedTime(_last.Began) < MaxAge && _last.Restore == restore;
-            return isRecent ? _last : _last = new(RefreshQuietlyAsync(), time.GetTimestamp(), restore);
+            if (!isRecent)
+            {
+                _last = new(RefreshQuietlyAsync(), time.GetTimestamp(), restore);
+            }
+
+            return _last;
         }
     }
 
@@ -331,11 +340,10 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         {
             try
             {
-                await (
-                    Metadata!.Known.Has(release.Provider, kind)
-                        ? Task.CompletedTask
-                        : Metadata.ChangeAsync(one => one.With(release.Provider, [kind]), CancellationToken.None)
-                );
+                if (!Metadata!.Known.Has(release.Provider, kind))
+                {
+                    await Metadata.ChangeAsync(one => one.With(release.Provider, [kind]), CancellationToken.None);
+                }
             }
             catch (Exception exception)
             {

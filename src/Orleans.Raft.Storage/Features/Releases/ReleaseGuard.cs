@@ -110,33 +110,44 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
             Serializers.WriteGate.Close();
         }
 
-        Require(Serializers.Writer is { } writer ? Check.CheckClasses(writer) : null);
+        if (Serializers.Writer is { } writer)
+        {
+            Require(Check.CheckClasses(writer));
+        }
+
         if (!await FindGroupAsync(cancellationToken))
         {
             var isNew = Host.Catalog is null
                 ? !await Host.FindsClusterAsync()
                 : Host.Catalog.FamilyOf(provider) is null;
-            Require(isNew && !_isInDoubt ? Check.CheckNewProvider(Serializers.LikelyWriter) : null);
+            if (isNew && !_isInDoubt)
+            {
+                Require(Check.CheckNewProvider(Serializers.LikelyWriter));
+            }
+
+            return;
         }
-        else if (await TryCheckAsync(RaftReadOptions.Linearizable, StartLimit, cancellationToken) is { } current)
+
+        var current = await TryCheckAsync(RaftReadOptions.Linearizable, StartLimit, cancellationToken);
+        if (current is not null)
         {
             Require(current);
             Open(current);
             await Check.Selectors.PrepareAsync(current.History, cancellationToken);
+            return;
         }
-        else if (
-            await TryCheckAsync(RaftReadOptions.Local, LocalLimit, cancellationToken) is
-            { IsKnown: true, Refusal: null } local
-        )
+
+        // An outdated replica refuses nothing, or the silo could never catch up.
+        var local = await TryCheckAsync(RaftReadOptions.Local, LocalLimit, cancellationToken);
+        if (local is { IsKnown: true, Refusal: null })
         {
-            // An outdated replica refuses nothing, or the silo could never catch up.
             Open(local);
         }
     }
 
-    private void Require(ReleaseCheck? check)
+    private void Require(ReleaseCheck check)
     {
-        if (check?.Refusal is { } refusal)
+        if (check.Refusal is { } refusal)
         {
             throw new OrleansConfigurationException(Explain(refusal));
         }
@@ -260,8 +271,9 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
             exception.Message
         );
         _lastError = exception.Message;
-        Serializers.Gate.Obstacle = Serializers.WriteGate.Obstacle =
-            exception is OperationCanceledException ? null : exception.Message;
+        var obstacle = exception is OperationCanceledException ? null : exception.Message;
+        Serializers.WriteGate.Obstacle = obstacle;
+        Serializers.Gate.Obstacle = obstacle;
     }
 
     private async Task RecordAsync(CancellationToken stopping)
@@ -274,7 +286,11 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
             {
                 if ((_isActive || IsAwaited) && await MayAnswerAsync(stopping) && await TryRecordAsync(stopping))
                 {
-                    await (Serializers.WriteGate.IsOpen ? Check.Selectors.WatchAsync(stopping) : Task.CompletedTask);
+                    if (Serializers.WriteGate.IsOpen)
+                    {
+                        await Check.Selectors.WatchAsync(stopping);
+                    }
+
                     return;
                 }
             }

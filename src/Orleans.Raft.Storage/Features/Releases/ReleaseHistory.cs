@@ -154,8 +154,11 @@ internal sealed record ReleaseHistory(KindHistory[] Kinds)
             };
 
     /// <summary>The history with other writers; this very object if they are the same.</summary>
-    public ReleaseHistory WithWriters(IEnumerable<StateWriter> writers) =>
-        writers.ToHashSet() is var all && all.SetEquals(AllWriters) ? this : this with { Writers = [.. all] };
+    public ReleaseHistory WithWriters(IEnumerable<StateWriter> writers)
+    {
+        var all = writers.ToHashSet();
+        return all.SetEquals(AllWriters) ? this : this with { Writers = [.. all] };
+    }
 
     public SiloRelease? ReleaseOf(string silo) => Releases?.FirstOrDefault(one => one.Silos.Contains(silo));
 

@@ -85,18 +85,23 @@ internal sealed class RenameCheck(Release release)
 
     private static string HowToKeep(KindName former, DeclaredKind heir)
     {
-        string?[] steps =
-        [
-            former.GrainType == heir.Name.GrainType
-                ? null
-                : $"give {heir.GrainClass!.Name} the attribute [GrainType(\"{former.GrainType}\")]",
-            former.StateName == heir.StateName ? null
-            : heir.Wrapper is "" or "TransactionalStateRecord"
-                ? "name the state in its constructor, as in "
-                    + $"[{(heir.Wrapper is "" ? "Persistent" : "Transactional")}State(\"{former.StateName}\")]"
-            : $"give {heir.GrainClass!.Name} the attribute [RaftStoredName(\"{former.StateName}\")]",
-        ];
-        return $"If it was renamed, {string.Join(", and ", steps.OfType<string>())}.";
+        var steps = new List<string>();
+        if (former.GrainType != heir.Name.GrainType)
+        {
+            steps.Add($"give {heir.GrainClass!.Name} the attribute [GrainType(\"{former.GrainType}\")]");
+        }
+
+        if (former.StateName != heir.StateName)
+        {
+            var attribute = heir.Wrapper is "" ? "PersistentState" : "TransactionalState";
+            steps.Add(
+                heir.Wrapper is "" or "TransactionalStateRecord"
+                    ? $"name the state in its constructor, as in [{attribute}(\"{former.StateName}\")]"
+                    : $"give {heir.GrainClass!.Name} the attribute [RaftStoredName(\"{former.StateName}\")]"
+            );
+        }
+
+        return $"If it was renamed, {string.Join(", and ", steps)}.";
     }
 
     // The same class, or one that reads all members of the other under their names.
@@ -123,7 +128,13 @@ internal sealed class RenameCheck(Release release)
 
     private void Refuse(ReleaseCheck check, DeclaredKind? heir, string provider, KindName former, string remedy)
     {
-        if (heir is not null && IdOf(provider, former, heir) is var id && !release.Options.AcceptStateLoss.Contains(id))
+        if (heir is null)
+        {
+            return;
+        }
+
+        var id = IdOf(provider, former, heir);
+        if (!release.Options.AcceptStateLoss.Contains(id))
         {
             check.Refusals.Add(
                 $"{heir} would begin empty. '{provider}' has such states as '{former.StateName}' of the grain "

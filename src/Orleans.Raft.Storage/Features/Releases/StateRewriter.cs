@@ -102,13 +102,15 @@ internal sealed class StateRewriter(Release release, GroupRouter router, Payload
             }
 
             answer.Require(answer.Result is GrainResult.Conflict, id, location);
-            found =
-                attempt < ImportRun.MaxAttempts
-                    ? await router.ReadAsync(location, Current, cancellationToken)
-                    : throw new RaftException(
-                        $"State {id} keeps being written with another serializer or version. Deploy this "
-                            + "release to all silos first."
-                    );
+            if (attempt >= ImportRun.MaxAttempts)
+            {
+                throw new RaftException(
+                    $"State {id} keeps being written with another serializer or version. Deploy this "
+                        + "release to all silos first."
+                );
+            }
+
+            found = await router.ReadAsync(location, Current, cancellationToken);
         }
 
         return ImportOutcome.Kept;
@@ -140,18 +142,23 @@ internal sealed class StateRewriter(Release release, GroupRouter router, Payload
             );
         }
 
-        return changed.Count > 0
-                ? throw new RaftException(
-                    $"State {id} was not rewritten, because {writer.SerializerId} would lose or change "
-                        + $"{string.Join(", ", changed.Keys)}. Make it "
-                        + "store that. If a member is not meant to be stored, add its name to "
-                        + "RaftGrainStorageOptions.TransientMembers."
-                )
-            : payload.Length > maxStateSize
-                ? throw new RaftException(
-                    $"State {id} was not rewritten, because it would have {payload.Length} bytes. Raise "
-                        + "RaftGrainStorageOptions.MaxStateSize."
-                )
-            : payload;
+        if (changed.Count > 0)
+        {
+            throw new RaftException(
+                $"State {id} was not rewritten, because {writer.SerializerId} would lose or change "
+                    + $"{string.Join(", ", changed.Keys)}. Make it store that. If a member is not meant to be "
+                    + "stored, add its name to RaftGrainStorageOptions.TransientMembers."
+            );
+        }
+
+        if (payload.Length > maxStateSize)
+        {
+            throw new RaftException(
+                $"State {id} was not rewritten, because it would have {payload.Length} bytes. Raise "
+                    + "RaftGrainStorageOptions.MaxStateSize."
+            );
+        }
+
+        return payload;
     }
 }

@@ -28,9 +28,14 @@ internal sealed class StateSearch(Func<KindName, IAsyncEnumerable<StoredPayload>
         Func<StoredPayload, IEnumerable<string>> affecting
     )
     {
-        if (list is null || changes.All(one => _absent.Contains((kind, one))))
+        if (list is null)
         {
-            return list is null ? changes : [];
+            return changes;
+        }
+
+        if (changes.All(one => _absent.Contains((kind, one))))
+        {
+            return [];
         }
 
         var found = new HashSet<string>();
@@ -44,7 +49,11 @@ internal sealed class StateSearch(Func<KindName, IAsyncEnumerable<StoredPayload>
             }
         }
 
-        _absent.UnionWith(found.Count == 0 ? changes.Select(one => (kind, one)) : []);
+        if (found.Count == 0)
+        {
+            _absent.UnionWith(changes.Select(one => (kind, one)));
+        }
+
         return [.. found];
     }
 }

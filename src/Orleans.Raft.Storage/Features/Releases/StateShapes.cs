@@ -38,16 +38,21 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
     public static string NameOf(Type type) => $"{type}".Replace('+', '.');
 
     /// <summary>The type of a collection's elements; null for any other type.</summary>
-    public static Type? ElementOf(Type type) =>
-        type != typeof(string)
-        && type.GetInterfaces()
+    public static Type? ElementOf(Type type)
+    {
+        var sequences = type.GetInterfaces()
             .Append(type)
             .Where(static one => one.IsGenericType && one.GetGenericTypeDefinition() == typeof(IEnumerable<>))
-            .ToList()
-            is [var only]
-        && (!StateComparison.IsOfApplication(type) || type.IsArray || type.IsAssignableTo(typeof(ICollection)))
-            ? only.GenericTypeArguments[0]
-            : null;
+            .ToList();
+        if (type == typeof(string) || sequences.Count != 1)
+        {
+            return null;
+        }
+
+        var isCollection =
+            !StateComparison.IsOfApplication(type) || type.IsArray || type.IsAssignableTo(typeof(ICollection));
+        return isCollection ? sequences[0].GenericTypeArguments[0] : null;
+    }
 
     /// <summary>The members of an object, with those of its bases; null if the type is no object.</summary>
     public FieldInfo[]? FieldsOf(Type type) => IsObject(type) ? _fields.GetOrAdd(type, FindFields) : null;
@@ -258,20 +263,39 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
 
         // An immutable collection, or its interface, is created by a static class of the same name.
         var name = type.Name.Split('`')[0];
+        var creator = type.IsInterface ? name[1..] : name;
+        if (name == "IImmutableSet")
+        {
+            creator = "ImmutableHashSet";
+        }
+
         var createRange = type
-            .Assembly.GetType(
-                $"System.Collections.Immutable.{(name == "IImmutableSet" ? "ImmutableHashSet" : type.IsInterface ? name[1..] : name)}"
-            )
+            .Assembly.GetType($"System.Collections.Immutable.{creator}")
             ?.GetMethods()
             .FirstOrDefault(static one => one.Name == "CreateRange" && one.GetParameters().Length == 1)
             ?.MakeGenericMethod(type.GenericTypeArguments);
         var adding = typeof(ICollection<>).MakeGenericType(element);
-        return createRange is not null ? elements => createRange.Invoke(null, [ToArray(elements)])!
-            : concrete.IsAbstract ? null
-            : concrete.GetConstructor([sequence]) is { } filled ? elements => filled.Invoke([ToArray(elements)])
-            : concrete.GetConstructor([]) is { } empty && concrete.IsAssignableTo(adding)
-                ? elements => Fill(empty, elements)
-            : null;
+        if (createRange is not null)
+        {
+            return elements => createRange.Invoke(null, [ToArray(elements)])!;
+        }
+
+        if (concrete.IsAbstract)
+        {
+            return null;
+        }
+
+        if (concrete.GetConstructor([sequence]) is { } filled)
+        {
+            return elements => filled.Invoke([ToArray(elements)]);
+        }
+
+        if (concrete.GetConstructor([]) is { } parameterless && concrete.IsAssignableTo(adding))
+        {
+            return elements => Fill(parameterless, elements);
+        }
+
+        return null;
 
         object ToArray(object[] elements)
         {

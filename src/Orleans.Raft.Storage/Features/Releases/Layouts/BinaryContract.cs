@@ -328,27 +328,20 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
             )
             .Select(static one => (bool?)one.TypedValue.Value)
             .FirstOrDefault();
+        if (!(isIncluded ?? isRecord))
+        {
+            return null;
+        }
+
         var constructors = level
             .GetConstructors(StateComparison.Own)
             .OrderBy(static one => one.MetadataToken)
             .Where(static one => !one.IsDefined(typeof(CompilerGeneratedAttribute)));
-        return !(isIncluded ?? isRecord)
-            ? null
-            : (
-                isRecord
-                    ? constructors
-                    : constructors.Where(static one =>
-                        one.GetCustomAttributes()
-                            .Any(static attribute =>
-                                attribute.GetType().Name
-                                    is "OrleansConstructorAttribute"
-                                        or "ActivatorUtilitiesConstructorAttribute"
-                            )
-                    )
-            )
-                .FirstOrDefault()
-                ?.GetParameters()
-                ?? [];
+        var primary = constructors.FirstOrDefault(one => isRecord || one.GetCustomAttributes().Any(ChoosesConstructor));
+        return primary?.GetParameters() ?? [];
+
+        static bool ChoosesConstructor(Attribute attribute) =>
+            attribute.GetType().Name is "OrleansConstructorAttribute" or "ActivatorUtilitiesConstructorAttribute";
     }
 
     // The option may be set for the whole project, which leaves no attribute. So the generated codec is asked.
@@ -430,12 +423,13 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
 
         return members.DistinctBy(static one => one.Key).OrderBy(static one => (one.Key.Length, one.Key));
 
-        void Add(MemberInfo member, int at, uint? number) =>
-            members.AddRange(
-                number is { } id
-                    ? [new StoredMember(member, BinaryPayloads.KeyOf(at, id)) { OmitsDefault = omits }]
-                    : []
-            );
+        void Add(MemberInfo member, int at, uint? number)
+        {
+            if (number is { } key)
+            {
+                members.Add(new(member, BinaryPayloads.KeyOf(at, key)) { OmitsDefault = omits });
+            }
+        }
     }
 
     // The generator hashes the property's type, as its source spells it, and its name.

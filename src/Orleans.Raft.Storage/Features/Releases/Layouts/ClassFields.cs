@@ -32,13 +32,9 @@ internal sealed class ClassFields
         var exact = new HashSet<FieldInfo>();
         foreach (var (member, layout) in members)
         {
-            var own = byName[
-                (
-                    member.Info.DeclaringType,
-                    member.Info is FieldInfo ? member.Info.Name : $"<{member.Info.Name}>k__BackingField"
-                )
-            ]
-                .FirstOrDefault();
+            var backing = $"<{member.Info.Name}>k__BackingField";
+            var name = member.Info is FieldInfo ? member.Info.Name : backing;
+            var own = byName[(member.Info.DeclaringType, name)].FirstOrDefault();
             var accessors = (member.Info as PropertyInfo)?.GetAccessors(nonPublic: true) ?? [];
             var isAutomatic =
                 own is not null
@@ -49,12 +45,17 @@ internal sealed class ClassFields
                 ? [own!]
                 : [.. accessors.SelectMany(MethodCode.FieldsOf).SelectMany(Own)];
             touched.UnionWith(used);
-            Filled.UnionWith(isAutomatic || layout.OmitsDefault ? [] : used);
+            if (!isAutomatic && !layout.OmitsDefault)
+            {
+                Filled.UnionWith(used);
+            }
 
             // A property and the one that overrides it have a field each, of which only one is used.
-            touched.UnionWith(
-                accessors.Any(static one => one.IsVirtual) ? namesakes[$"<{member.Info.Name}>k__BackingField"] : []
-            );
+            if (accessors.Any(static one => one.IsVirtual))
+            {
+                touched.UnionWith(namesakes[backing]);
+            }
+
             if (
                 isAutomatic
                 && member.Converter is null

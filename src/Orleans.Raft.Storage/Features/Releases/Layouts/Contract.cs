@@ -161,7 +161,11 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
         var plain = Nullable.GetUnderlyingType(type) ?? type;
         var name = plain.IsAssignableTo(typeof(IAddressable)) ? nameof(GrainReference) : StateShapes.NameOf(plain);
         variant ??= VariantOf(plain);
-        name = variant is null ? name : $"{name} {variant}";
+        if (variant is not null)
+        {
+            name = $"{name} {variant}";
+        }
+
         if (name.Length < MaxNameLength && _described.TryAdd(name, TypeLayout.Plain))
         {
             describe ??= one => one.IsEnum ? EnumOf(one, value => Store(one, value)) : Describe(one);
@@ -224,30 +228,9 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     protected TypeLayout ObjectOf(Type type, IReadOnlyList<StoredMember> members)
     {
         var initials = new InitialValues(type, StoredOf, ArgumentsOf);
-        var layouts = members
-            .Select(one => new MemberLayout(
-                StateComparison.IsOfApplication(one.Info.DeclaringType!)
-                    ? one.Info.Name.TrimStart('<').Split('>')[0]
-                    : "",
-                one.Key,
-                (one.Converter is { } converter ? Use(one.Type, converter) : one.Variant ?? Use(one.Type)) is var name
-                && one.RejectsNull
-                    ? name.TrimEnd('?')
-                    : name
-            )
-            {
-                Initial = initials.Of(one),
-                OmitsDefault = one.OmitsDefault,
-                IsRequired = one.IsRequired,
-            })
-            .Zip(members, static (layout, one) =>
-                layout with
-                {
-                    Merges = one.Merges && layout.Initial is not (null or MemberLayout.New or MemberLayout.Varies),
-                }
-            )
-            .ToArray();
-        var fields = _fields[type] = new ClassFields(type, members.Zip(layouts), initials.Varying, shapes);
+        var layouts = members.Select(one => LayoutOf(one, initials)).ToArray();
+        var fields = new ClassFields(type, members.Zip(layouts), initials.Varying, shapes);
+        _fields[type] = fields;
         return new(TypeLayout.Object)
         {
             Members = layouts,
@@ -266,6 +249,21 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             : null;
 
     protected MemberLayout Part(string key, Type type) => new("", key, Use(type));
+
+    private MemberLayout LayoutOf(StoredMember member, InitialValues initials)
+    {
+        var isOwn = StateComparison.IsOfApplication(member.Info.DeclaringType!);
+        var name = isOwn ? member.Info.Name.TrimStart('<').Split('>')[0] : "";
+        var type = member.Converter is null ? member.Variant ?? Use(member.Type) : Use(member.Type, member.Converter);
+        var initial = initials.Of(member);
+        return new(name, member.Key, member.RejectsNull ? type.TrimEnd('?') : type)
+        {
+            Initial = initial,
+            OmitsDefault = member.OmitsDefault,
+            IsRequired = member.IsRequired,
+            Merges = member.Merges && initial is not (null or MemberLayout.New or MemberLayout.Varies),
+        };
+    }
 
     private (string Key, string? Name)[] ImpliedBy(string stored)
     {

@@ -43,13 +43,19 @@ internal sealed class InitialValues(
         }
 
         var content = store(member.Type, value)?.Content;
-        return Varying.Contains(member.Info.Name.TrimStart('<').Split('>')[0]) ? MemberLayout.Varies
-            : content is "" || IsAsConstructed(member.Type, value, content) ? MemberLayout.New
-            : content is not null
-            && ValueOf(member, _second) is { } other
-            && content == store(member.Type, other)?.Content
-                ? content
-            : MemberLayout.Varies;
+        if (Varying.Contains(member.Info.Name.TrimStart('<').Split('>')[0]))
+        {
+            return MemberLayout.Varies;
+        }
+
+        if (content is "" || IsAsConstructed(member.Type, value, content))
+        {
+            return MemberLayout.New;
+        }
+
+        var other = content is null ? null : ValueOf(member, _second);
+        var isConstant = other is not null && content == store(member.Type, other)?.Content;
+        return isConstant ? content : MemberLayout.Varies;
     }
 
     public static bool IsDefault(object? value, Type declared) =>
@@ -87,11 +93,14 @@ internal sealed class InitialValues(
 
     private static object? ValueOf(StoredMember member, object? owner)
     {
+        if (owner is null)
+        {
+            return null;
+        }
+
         try
         {
-            return owner is null ? null
-                : member.Info is FieldInfo field ? field.GetValue(owner)
-                : ((PropertyInfo)member.Info).GetValue(owner);
+            return member.Info is FieldInfo field ? field.GetValue(owner) : ((PropertyInfo)member.Info).GetValue(owner);
         }
         catch (TargetInvocationException)
         {

@@ -29,11 +29,7 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
 
     // A set or a dictionary loses its comparer, and a stack is read upside down.
     protected TypeLayout ListOf(Type type, Type element) =>
-        new(
-            IsSet(type, element) ? TypeLayout.Set
-            : type.Name.Contains("Stack", StringComparison.Ordinal) ? "stack"
-            : TypeLayout.List
-        )
+        new(FormOf(type, element))
         {
             Members =
             [
@@ -58,13 +54,28 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
     /// <summary>The name of a collection whose elements, or values, are stored in another way than elsewhere.</summary>
     protected string UseWithElements(Type collection, string variant, string element) =>
         Use(collection, variant, one =>
-            Describe(one) is var layout && layout.Members is [.. var keys, var values]
-                ? layout with
-                {
-                    Members = [.. keys, values with { Type = element }],
-                }
-                : layout
-        );
+        {
+            var layout = Describe(one);
+            if (layout.Members is not [.. var keys, var values])
+            {
+                return layout;
+            }
+
+            return layout with
+            {
+                Members = [.. keys, values with { Type = element }],
+            };
+        });
+
+    private static string FormOf(Type collection, Type element)
+    {
+        if (IsSet(collection, element))
+        {
+            return TypeLayout.Set;
+        }
+
+        return collection.Name.Contains("Stack", StringComparison.Ordinal) ? "stack" : TypeLayout.List;
+    }
 
     private static Type Nested(Type element, int depth) =>
         depth == 0 ? element : Nested(element.MakeArrayType(), depth - 1);

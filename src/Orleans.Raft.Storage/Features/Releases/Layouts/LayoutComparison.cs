@@ -589,11 +589,17 @@ internal sealed partial class LayoutComparison
             && form == _reading.TypeOf(other.Type).Form
         );
 
-    private string KeyOf(MemberLayout member) =>
-        !_isBinary ? $"'{member.Key}'"
-        : member.Key.Split(':') is [var section, var number] && section is not "0"
+    private string KeyOf(MemberLayout member)
+    {
+        if (!_isBinary)
+        {
+            return $"'{member.Key}'";
+        }
+
+        return member.Key.Split(':') is [var section, var number] && section is not "0"
             ? $"number {number} of section {section}"
-        : $"number {member.Key[2..]}";
+            : $"number {member.Key[2..]}";
+    }
 
     private string KeepKey(MemberLayout member, string name) =>
         _isBinary

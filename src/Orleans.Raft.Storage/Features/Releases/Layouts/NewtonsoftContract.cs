@@ -36,28 +36,37 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
         new Converting((JsonConverter)converter, json);
 
     /// <inheritdoc/>
-    protected override Type Resolve(string name) =>
-        name.LastIndexOf(", ", StringComparison.Ordinal) is var end and >= 0
+    protected override Type Resolve(string name)
+    {
+        var end = name.LastIndexOf(", ", StringComparison.Ordinal);
+        return end >= 0
             ? json.SerializationBinder.BindToType(name[(end + 2)..], name[..end])
             : json.SerializationBinder.BindToType(null, name);
+    }
 
     /// <inheritdoc/>
     protected override string? VariantOf(Type type)
     {
         var converter =
             IsPlain(type) && !type.IsEnum ? json.Converters.FirstOrDefault(one => one.CanConvert(type)) : null;
+        if (converter is not (null or IsoDateTimeConverter))
+        {
+            var isOfJsonNet = converter.GetType().Assembly == typeof(JsonConverter).Assembly;
+            return isOfJsonNet ? $"by {converter.GetType().Name}" : null;
+        }
+
+        if (type != typeof(DateTime) && type != typeof(DateTimeOffset))
+        {
+            return null;
+        }
+
         var format = converter is IsoDateTimeConverter iso ? iso.DateTimeFormat : json.DateFormatString;
-        return converter is not (null or IsoDateTimeConverter)
-            ? converter.GetType().Assembly == typeof(JsonConverter).Assembly
-                ? $"by {converter.GetType().Name}"
-                : null
-            : type != typeof(DateTime) && type != typeof(DateTimeOffset)
-                ? null
-                : format is not null && format != Usual.DateFormatString
-                    ? $"as {format}"
-                    : json.DateTimeZoneHandling != Usual.DateTimeZoneHandling
-                        ? $"in {json.DateTimeZoneHandling}"
-                        : null;
+        if (format is not null && format != Usual.DateFormatString)
+        {
+            return $"as {format}";
+        }
+
+        return json.DateTimeZoneHandling == Usual.DateTimeZoneHandling ? null : $"in {json.DateTimeZoneHandling}";
     }
 
     /// <inheritdoc/>
@@ -131,10 +140,16 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
         return string.Join(", ", $"{name}, {assembly}".Split(", ").Select(Stripped).Where(static one => one is not ""))
             .Replace(", ]", "]", StringComparison.Ordinal);
 
-        static string Stripped(string part) =>
-            part.Contains('=', StringComparison.Ordinal)
-                ? (part.IndexOf(']', StringComparison.Ordinal) is >= 0 and var end ? part[end..] : "")
-                : part;
+        static string Stripped(string part)
+        {
+            if (!part.Contains('=', StringComparison.Ordinal))
+            {
+                return part;
+            }
+
+            var end = part.IndexOf(']', StringComparison.Ordinal);
+            return end >= 0 ? part[end..] : "";
+        }
     }
 
     private bool IsAllowed(Type type)

@@ -108,11 +108,22 @@ internal sealed class SystemTextJsonContract(
         var plain = Nullable.GetUnderlyingType(type) ?? type;
         var info = IsPlain(plain) ? null : json.GetTypeInfo(plain);
         var own = handling ?? (info?.ElementType is null ? null : info.NumberHandling);
-        return own is null ? Use(type)
-            : IsNumber(plain) ? Use(type, $"with {own}")
-            : info?.ElementType is { } element && IsNumber(Nullable.GetUnderlyingType(element) ?? element)
-                ? UseWithElements(type, $"with {own}", UseNumbers(element, own))
-            : Use(type);
+        if (own is null)
+        {
+            return Use(type);
+        }
+
+        if (IsNumber(plain))
+        {
+            return Use(type, $"with {own}");
+        }
+
+        if (info?.ElementType is { } element && IsNumber(Nullable.GetUnderlyingType(element) ?? element))
+        {
+            return UseWithElements(type, $"with {own}", UseNumbers(element, own));
+        }
+
+        return Use(type);
     }
 
     private TypeLayout ClassOf(Type type, JsonTypeInfo info)
@@ -176,16 +187,19 @@ internal sealed class SystemTextJsonContract(
             Discriminator = info.PolymorphismOptions?.TypeDiscriminatorPropertyName is { } name and not "$type"
                 ? name
                 : null,
-            Faults =
-                type.IsAbstract && info.PolymorphismOptions is null && StateComparison.IsOfApplication(type)
-                    ?
-                    [
-                        $"{StateShapes.NameOf(type)} can't be read, because it is abstract. Name its "
-                            + "subclasses with [JsonDerivedType].",
-                    ]
-                : !type.IsAbstract && StateShapes.MayBeStored(type) && !CanCreate(info) ? WithoutConstructor(type)
-                : layout.Faults,
+            Faults = WhyUnreadable(type, info) ?? layout.Faults,
         };
+    }
+
+    private static string[]? WhyUnreadable(Type type, JsonTypeInfo info)
+    {
+        if (type.IsAbstract && info.PolymorphismOptions is null && StateComparison.IsOfApplication(type))
+        {
+            var name = StateShapes.NameOf(type);
+            return [$"{name} can't be read, because it is abstract. Name its subclasses with [JsonDerivedType]."];
+        }
+
+        return !type.IsAbstract && StateShapes.MayBeStored(type) && !CanCreate(info) ? WithoutConstructor(type) : null;
     }
 
     private static bool CanCreate(JsonTypeInfo info) =>

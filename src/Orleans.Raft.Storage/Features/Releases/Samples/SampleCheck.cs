@@ -31,11 +31,16 @@ internal sealed partial class SampleCheck(Release release, IServiceProvider serv
         );
 
     /// <summary>Whether a class reads all members of a sample under their names.</summary>
-    public bool ReadsWhole(DeclaredKind kind, ClassSample sample) =>
-        Serializers.Find(new(sample.Serializer)) is { } serializer
-        && SampleWriter.Write(kind, serializer, release.Shapes) is var own
-        && own.Names.IsSupersetOf(sample.Names)
-        && Read(kind, sample, own, isLenient: false).Problems is [];
+    public bool ReadsWhole(DeclaredKind kind, ClassSample sample)
+    {
+        if (Serializers.Find(new(sample.Serializer)) is not { } serializer)
+        {
+            return false;
+        }
+
+        var own = SampleWriter.Write(kind, serializer, release.Shapes);
+        return own.Names.IsSupersetOf(sample.Names) && Read(kind, sample, own, isLenient: false).Problems is [];
+    }
 
     /// <summary>
     /// Compares one kind with its samples. A sample that it misreads is dropped if no stored state needs it.
@@ -64,7 +69,11 @@ internal sealed partial class SampleCheck(Release release, IServiceProvider serv
                     await RequireUnusedAsync(check, kind, former, search, isRunning);
                 }
 
-                samples.AddRange(isRunning ? open[version] : []);
+                if (isRunning)
+                {
+                    samples.AddRange(open[version]);
+                }
+
                 continue;
             }
 
@@ -181,23 +190,21 @@ internal sealed partial class SampleCheck(Release release, IServiceProvider serv
         async Task<bool> RefuseAsync(string problems, string remedy, Func<StoredPayload, bool> isAffected)
         {
             var id = Release.IdOf(StateShapes.NameOf(state.Class), [problems]);
-            var isRefused =
-                !release.Options.AcceptStateLoss.Contains(id) && await search.AnyAsync(state.Name, id, isAffected);
-            check.Refusals.AddRange(
-                isRefused
-                    ?
-                    [
-                        string.Join(
-                            Environment.NewLine,
-                            $"{state}: {problems}.",
-                            $"  - {remedy}",
-                            LayoutCheck.HowToConvert(state),
-                            $"  - Or give the stored values up: {Release.HowToAccept([id])}."
-                        ),
-                    ]
-                    : []
+            if (release.Options.AcceptStateLoss.Contains(id) || !await search.AnyAsync(state.Name, id, isAffected))
+            {
+                return false;
+            }
+
+            check.Refusals.Add(
+                string.Join(
+                    Environment.NewLine,
+                    $"{state}: {problems}.",
+                    $"  - {remedy}",
+                    LayoutCheck.HowToConvert(state),
+                    $"  - Or give the stored values up: {Release.HowToAccept([id])}."
+                )
             );
-            return isRefused;
+            return true;
         }
     }
 
