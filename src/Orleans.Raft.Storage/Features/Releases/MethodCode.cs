@@ -27,7 +27,12 @@ internal static class MethodCode
         var open = new Queue<MethodBase>(method is null ? [] : [method]);
         while (open.TryDequeue(out var next))
         {
-            foreach (var instruction in seen.Add(next) ? Of(next) : [])
+            if (!seen.Add(next))
+            {
+                continue;
+            }
+
+            foreach (var instruction in Of(next))
             {
                 yield return instruction;
                 if (

@@ -34,7 +34,10 @@ internal sealed class ForeignMembers
             PayloadCheck.Walk(comparison, stored, (member, value) =>
             {
                 value.IsForeign = true;
-                dropped.AddRange(counts(member.Drop!) ? [(value, member.Drop!, comparison)] : []);
+                if (counts(member.Drop!))
+                {
+                    dropped.Add((value, member.Drop!, comparison));
+                }
             });
         }
 
@@ -117,7 +120,11 @@ internal sealed class ForeignMembers
             var rival = to.Get(value.Key).FirstOrDefault();
             if ((isSame || from.Content == to.Content) && isWhole && (rival is null || rival.Content == value.Content))
             {
-                parts.AddRange(rival is null && _added.Add((to.Resolved, value.Key)) ? [value] : []);
+                if (rival is null && _added.Add((to.Resolved, value.Key)))
+                {
+                    parts.Add(value);
+                }
+
                 _placed.Add(value);
             }
             else

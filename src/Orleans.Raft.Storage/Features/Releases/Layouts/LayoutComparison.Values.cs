@@ -18,9 +18,11 @@ internal sealed partial class LayoutComparison
     private static readonly string[] Floating = [$"{typeof(float)}", $"{typeof(double)}"];
     private static readonly string Decimal = $"{typeof(decimal)}";
 
-    private static bool IsNumber(string type) =>
-        Bare(type) is var bare
-        && (Signed.Contains(bare) || Unsigned.Contains(bare) || Floating.Contains(bare) || bare == Decimal);
+    private static bool IsNumber(string type)
+    {
+        var bare = Bare(type);
+        return Signed.Contains(bare) || Unsigned.Contains(bare) || Floating.Contains(bare) || bare == Decimal;
+    }
 
     // Without what a setting adds, as in "System.Int32 with WriteAsString".
     private static string Bare(string type) => type.Split(" with ")[0];
@@ -66,20 +68,29 @@ internal sealed partial class LayoutComparison
         }
 
         // JSON shows a value as it is, so the same text is the same value. The same bits need not be.
-        Add(
-            pair.Changes,
-            !_isBinary && FormatOf(from) is { } format && format != FormatOf(to) ? retyped
-                : !_isBinary ? retyped with { Evidence = Evidence.Rewriting, IsOfNewValues = true }
-                : widening < 0 && isInteger ? retyped with { Evidence = Evidence.Reading, IsOfNewValues = true }
-                : (Floating.Contains(from) && (widening < 0 || to == Decimal))
-                || (from == Decimal && Floating.Contains(to))
-                    ? retyped with
-                    {
-                        Concerns = IsRounded,
-                        IsOfNewValues = true,
-                    }
-                : retyped with { Concerns = static value => value is { IsBlank: false } }
-        );
+        if (!_isBinary)
+        {
+            var hasOtherFormat = FormatOf(from) is { } format && format != FormatOf(to);
+            Add(
+                pair.Changes,
+                hasOtherFormat ? retyped : retyped with { Evidence = Evidence.Rewriting, IsOfNewValues = true }
+            );
+        }
+        else if (widening < 0 && isInteger)
+        {
+            Add(pair.Changes, retyped with { Evidence = Evidence.Reading, IsOfNewValues = true });
+        }
+        else if (
+            (Floating.Contains(from) && (widening < 0 || to == Decimal))
+            || (from == Decimal && Floating.Contains(to))
+        )
+        {
+            Add(pair.Changes, retyped with { Concerns = IsRounded, IsOfNewValues = true });
+        }
+        else
+        {
+            Add(pair.Changes, retyped with { Concerns = static value => value is { IsBlank: false } });
+        }
 
         bool IsRounded(StoredValue? value) =>
             value is not null && from == Decimal
@@ -171,11 +182,28 @@ internal sealed partial class LayoutComparison
     }
 
     // A binary payload has a small signed number with its sign in the lowest bit.
-    private long? NumberOf(StoredValue? stored, string type) =>
-        stored is null ? 0
-        : !Int128.TryParse(stored.Text?.TrimEnd('f'), CultureInfo.InvariantCulture, out var number) ? null
-        : !_isBinary || !Signed.Contains(type) ? unchecked((long)number)
-        : !stored.Text!.EndsWith('f') ? (long)(number >> 1) ^ -(long)(number & 1)
-        : number <= uint.MaxValue ? unchecked((int)(uint)number)
-        : unchecked((long)number);
+    private long? NumberOf(StoredValue? stored, string type)
+    {
+        if (stored is null)
+        {
+            return 0;
+        }
+
+        if (!Int128.TryParse(stored.Text?.TrimEnd('f'), CultureInfo.InvariantCulture, out var number))
+        {
+            return null;
+        }
+
+        if (!_isBinary || !Signed.Contains(type))
+        {
+            return unchecked((long)number);
+        }
+
+        if (!stored.Text!.EndsWith('f'))
+        {
+            return (long)(number >> 1) ^ -(long)(number & 1);
+        }
+
+        return number <= uint.MaxValue ? unchecked((int)(uint)number) : unchecked((long)number);
+    }
 }

@@ -61,7 +61,8 @@ internal sealed record StateLayout(
         var seen = new HashSet<TypeLayout>(ReferenceEqualityComparer.Instance);
         for (var open = new Queue<string>([name]); open.TryDequeue(out var next); )
         {
-            if (TypeOf(next) is var type && seen.Add(type))
+            var type = TypeOf(next);
+            if (seen.Add(type))
             {
                 yield return type;
                 type.Named.ToList().ForEach(open.Enqueue);

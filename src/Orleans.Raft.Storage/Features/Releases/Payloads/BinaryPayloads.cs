@@ -37,11 +37,15 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         };
 
     /// <summary>The same for a decimal, which has its length before it. Null is zero.</summary>
-    public static decimal? DecimalOf(StoredValue value) =>
-        value.Resolved.Source is Header { Wire: WireType.LengthPrefixed, Body.Length: 1 + sizeof(decimal) } one
-            ? MemoryMarshal.Read<decimal>(one.Body.Span[1..])
-        : value.IsNull ? 0
-        : null;
+    public static decimal? DecimalOf(StoredValue value)
+    {
+        if (value.Resolved.Source is Header { Wire: WireType.LengthPrefixed, Body.Length: 1 + sizeof(decimal) } header)
+        {
+            return MemoryMarshal.Read<decimal>(header.Body.Span[1..]);
+        }
+
+        return value.IsNull ? 0 : null;
+    }
 
     /// <inheritdoc/>
     public StoredValue Parse(ReadOnlyMemory<byte> payload)

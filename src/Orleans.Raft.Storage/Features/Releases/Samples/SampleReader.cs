@@ -70,15 +70,22 @@ internal sealed class SampleReader(
 
     private static string Show(string text) => text is "" ? "an empty text" : text.Split('=')[0];
 
-    private bool IsUnknownHere(Failure failure) =>
-        !own.HasSubclasses(failure.Member.Within)
-        || (
-            failure.Member.PathOf(failure.Value) is var choice
-            && choice != failure.Member.Path
-            && own.Names.Contains(failure.Member.Path)
-            && !own.Names.Contains(choice)
-        )
-        || (failure.Member.Type == SampledMember.Subclasses && !own.HasSubclasses([failure.Value.Text]));
+    private bool IsUnknownHere(Failure failure)
+    {
+        var member = failure.Member;
+        if (!own.HasSubclasses(member.Within))
+        {
+            return true;
+        }
+
+        var choice = member.PathOf(failure.Value);
+        if (choice != member.Path && own.Names.Contains(member.Path) && !own.Names.Contains(choice))
+        {
+            return true;
+        }
+
+        return member.Type == SampledMember.Subclasses && !own.HasSubclasses([failure.Value.Text]);
+    }
 
     // A member of another type makes all states fail that contain it, so the first failure need not be its own.
     private string CauseOf(Failure[] failures)

@@ -123,8 +123,7 @@ internal static class SampleRules
         [
             .. samples.Where(
                 (one, at) =>
-                    at >= samples.Count - RecentSamples
-                    || samples[at + 1] is var next && (next.IsRolledBack || !next.Covers(one))
+                    at >= samples.Count - RecentSamples || samples[at + 1].IsRolledBack || !samples[at + 1].Covers(one)
             ),
         ];
 }
