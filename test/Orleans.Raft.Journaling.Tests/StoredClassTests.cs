@@ -45,6 +45,14 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
     }
 
     [Fact]
+    public async Task The_class_of_an_event_in_an_outbox_is_recorded_too()
+    {
+        await Services.GetRequiredService<IGrainFactory>().GetGrain<IFeeGrain>("ann").ChargeAsync();
+
+        Assert.Contains($"{typeof(Fee)}.Cents", await RefusalIfStoredAsAsync(typeof(Fee), key: "0:7"));
+    }
+
+    [Fact]
     public async Task A_member_of_the_type_object_brings_only_the_classes_that_it_has_held()
     {
         var streams = Services.GetRequiredKeyedService<IStreamProvider>("events");
@@ -127,6 +135,7 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
                 More = static silo =>
                     silo.AddRaftGrainStorage(Provider, static options => options.Groups = 1)
                         .AddRaftGrainStorage("PubSubStore", static options => options.Groups = 1)
+                        .AddRaftGrainStorage("fees", static options => options.Groups = 1)
                         .AddRaftStreams("events", static options => options.Groups = 1)
                         .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver()),
             };
@@ -156,6 +165,30 @@ public sealed class Refund
 {
     [Id(0)]
     public int Cents { get; set; }
+}
+
+[GenerateSerializer]
+public sealed class Fee
+{
+    [Id(0)]
+    public int Cents { get; set; }
+}
+
+public interface IFeeGrain : IGrainWithStringKey
+{
+    Task ChargeAsync();
+}
+
+public sealed class FeeGrain(
+    [PersistentState("fees", "fees")] IPersistentState<List<int>> fees,
+    [RaftOutbox("fees", "fees")] IRaftOutbox outbox
+) : Grain, IFeeGrain
+{
+    public async Task ChargeAsync()
+    {
+        fees.State.Add(500);
+        await outbox.WriteAsync(this.GetStreamProvider("events").GetStream<Fee>("fees", "ann"), new Fee { Cents = 500 });
+    }
 }
 
 [GenerateSerializer]
