@@ -187,7 +187,10 @@ public sealed class FeeGrain(
     public async Task ChargeAsync()
     {
         fees.State.Add(500);
-        await outbox.WriteAsync(this.GetStreamProvider("events").GetStream<Fee>("fees", "ann"), new Fee { Cents = 500 });
+        await outbox.WriteAsync(
+            this.GetStreamProvider("events").GetStream<Fee>("fees", "ann"),
+            new Fee { Cents = 500 }
+        );
     }
 }
 

@@ -951,13 +951,7 @@ public sealed class LayoutTests
             Holding("List<L>") + Line
         ),
         new("unused references removed", "..+", Paid, Cents + With(Preserve), Cents),
-        new(
-            "shared references removed",
-            "..-",
-            SharedLine,
-            Sharing("") + With(Preserve),
-            Sharing("")
-        ),
+        new("shared references removed", "..-", SharedLine, Sharing("") + With(Preserve), Sharing("")),
         new(
             "null no longer allowed",
             "..-",

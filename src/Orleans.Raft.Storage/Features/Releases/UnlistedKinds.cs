@@ -34,7 +34,11 @@ internal sealed record GuardedProvider(string Name)
 /// <param name="release">The release.</param>
 /// <param name="grains">The application's grain classes by their types.</param>
 /// <param name="services">The silo's services.</param>
-internal sealed class UnlistedKinds(Release release, IReadOnlyDictionary<GrainType, Type> grains, IServiceProvider services)
+internal sealed class UnlistedKinds(
+    Release release,
+    IReadOnlyDictionary<GrainType, Type> grains,
+    IServiceProvider services
+)
 {
     /// <summary>Stands for the grain type in the kind of an event.</summary>
     public const string Events = "orleans-raft-events";

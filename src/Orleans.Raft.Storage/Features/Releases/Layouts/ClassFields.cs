@@ -37,10 +37,7 @@ internal sealed class ClassFields
             var own = byName[(member.Info.DeclaringType, name)].FirstOrDefault();
             var accessors = (member.Info as PropertyInfo)?.GetAccessors(nonPublic: true) ?? [];
             var isAutomatic =
-                own is not null
-                && accessors.All(static one =>
-                    one.IsDefined(typeof(CompilerGeneratedAttribute))
-                );
+                own is not null && accessors.All(static one => one.IsDefined(typeof(CompilerGeneratedAttribute)));
             List<FieldInfo> used = isAutomatic
                 ? [own!]
                 : [.. accessors.SelectMany(MethodCode.FieldsOf).SelectMany(Own)];

@@ -52,8 +52,7 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
         };
 
     /// <summary>The name of a collection whose elements, or values, are stored in another way than elsewhere.</summary>
-    protected string UseWithElements(Type collection, string variant, string element) =>
-        Use(collection, variant, one =>
+    protected string UseWithElements(Type collection, string variant, string element) => Use(collection, variant, one =>
         {
             var layout = Describe(one);
             if (layout.Members is not [.. var keys, var values])

@@ -81,8 +81,7 @@ internal sealed partial class LayoutComparison
             Add(pair.Changes, retyped with { Evidence = Evidence.Reading, IsOfNewValues = true });
         }
         else if (
-            (Floating.Contains(from) && (widening < 0 || to == Decimal))
-            || (from == Decimal && Floating.Contains(to))
+            (Floating.Contains(from) && (widening < 0 || to == Decimal)) || (from == Decimal && Floating.Contains(to))
         )
         {
             Add(pair.Changes, retyped with { Concerns = IsRounded, IsOfNewValues = true });

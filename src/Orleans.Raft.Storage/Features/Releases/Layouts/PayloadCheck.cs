@@ -86,7 +86,10 @@ internal sealed class PayloadCheck(Contract contract, TypedSerializer typed)
         var met = Walk(comparison, root).Where(one => counts(one.Change)).ToList();
         var concerned = met.Where(static one => one.Change.Concerns(one.Value))
             .ToLookup(static one => one.Change, static one => one.Value);
-        var certain = concerned.Select(static one => one.Key).Where(static one => one.Evidence is Evidence.Value).ToList();
+        var certain = concerned
+            .Select(static one => one.Key)
+            .Where(static one => one.Evidence is Evidence.Value)
+            .ToList();
         if (certain.Count > 0)
         {
             return certain;
