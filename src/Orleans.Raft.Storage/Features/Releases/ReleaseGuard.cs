@@ -104,7 +104,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
 
         // A missing serializer destroys nothing, so a release without classes holds no state back.
         Payloads.Begin(Check.Metadata);
-        if (Release.Kinds.Count > 0 || Release.Unlisted.Shown.Length > 0)
+        if (Release.Kinds.Count > 0 || Release.Unlisted.ShowsOwnClasses)
         {
             Serializers.Gate.Close();
             Serializers.WriteGate.Close();

@@ -54,6 +54,9 @@ internal sealed class UnlistedKinds(
     /// <summary>The kinds that the grain classes show.</summary>
     public DeclaredKind[] Shown => field ??= [.. FindShown().DistinctBy(static one => one.Name)];
 
+    /// <summary>Whether one of those has a class of the application, and not only types such as numbers.</summary>
+    public bool ShowsOwnClasses => Shown.Any(static one => HasOwnClass(one.Stored));
+
     private KindSerializer Binary =>
         field ??= new(
             SerializerId.Binary,
