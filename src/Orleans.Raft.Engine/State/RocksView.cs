@@ -27,7 +27,7 @@ internal sealed partial class RocksStateStore
         PendingView? pending,
         long number,
         DatabaseCloseGuard.Use? held
-    ) : IStateView, IBackwardView, IUncachedView
+    ) : IStateView, IBackwardView, IBorrowedRowsView, IUncachedView
     {
         private readonly DeletedKeyRanges.Gap[] _gaps = store._gaps.All;
         private int _isDisposed;
@@ -59,24 +59,32 @@ internal sealed partial class RocksStateStore
                 : store.Get(generation, key, options);
         }
 
-        public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
-        {
-            ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            var stored = ScanAroundGaps(from, to, isBackward: false);
-            return pending?.Scan(from, to, stored) ?? stored;
-        }
+        public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
+            Scan(from, to, isBackward: false, isBorrowed: false);
 
-        public IEnumerable<StateRow> ScanBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
+        public IEnumerable<StateRow> ScanBorrowed(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
+            Scan(from, to, isBackward: false, isBorrowed: true);
+
+        public IEnumerable<StateRow> ScanBackward(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>
+            Scan(from, to, isBackward: true, isBorrowed: false);
+
+        private IEnumerable<StateRow> Scan(
+            ReadOnlyMemory<byte> from,
+            ReadOnlyMemory<byte> to,
+            bool isBackward,
+            bool isBorrowed
+        )
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            var stored = ScanAroundGaps(from, to, isBackward: true);
-            return pending?.Scan(from, to, stored, isBackward: true) ?? stored;
+            var stored = ScanAroundGaps(from, to, isBackward, isBorrowed);
+            return pending?.Scan(from, to, stored, isBackward) ?? stored;
         }
 
         private IEnumerable<StateRow> ScanAroundGaps(
             ReadOnlyMemory<byte> from,
             ReadOnlyMemory<byte> to,
-            bool isBackward
+            bool isBackward,
+            bool isBorrowed
         )
         {
             var first = RowKey(from);
@@ -90,7 +98,7 @@ internal sealed partial class RocksStateStore
                 seeks++;
                 var rows = isBackward
                     ? ScanStoredBackward(part.From, part.To)
-                    : ScanStored(part.From, part.To, fillsCache: !from.IsEmpty && !_bypassesCache);
+                    : ScanStored(part.From, part.To, fillsCache: !from.IsEmpty && !_bypassesCache, isBorrowed);
                 foreach (var row in rows)
                 {
                     OnReached(row.Key);
@@ -142,9 +150,11 @@ internal sealed partial class RocksStateStore
             }
         }
 
-        private IEnumerable<StateRow> ScanStored(byte[] first, byte[] end, bool fillsCache)
+        private IEnumerable<StateRow> ScanStored(byte[] first, byte[] end, bool fillsCache, bool isBorrowed)
         {
             using var use = store._gate.Enter();
+            var keys = isBorrowed ? new ReusedArrays() : null;
+            var values = isBorrowed ? new ReusedArrays() : null;
 
             // Without the bound, a seek steps over all deleted rows up to the next live one, wherever that is.
             // Snapshots, checksums and splits read everything once, and would push what others need out of the cache.
@@ -169,8 +179,9 @@ internal sealed partial class RocksStateStore
                     }
 
                     store._reclaimer.OnRead();
-                    var key = iterator.Key[StateKeys.PrefixSize..].ToArray();
-                    var value = iterator.Value.ToArray();
+                    var storedKey = iterator.Key[StateKeys.PrefixSize..];
+                    var key = keys?.Copy(storedKey) ?? storedKey.ToArray();
+                    var value = values?.Copy(iterator.Value) ?? iterator.Value.ToArray();
                     bytes += StateKeys.PrefixSize + key.Length + value.Length;
                     last = key;
                     yield return new StateRow(key, value);

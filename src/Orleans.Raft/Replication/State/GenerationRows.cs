@@ -62,6 +62,10 @@ internal sealed class GenerationRows(
     /// <exception cref="StateElsewhereException">There are too many, or the replica stops.</exception>
     public QueryView HoldView() => state.Views.Open(generation);
 
+    /// <summary>Runs a query on the rows of such a view.</summary>
+    /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>
+    public T AsOf<T>(QueryView held, Func<GenerationRows, T> query) => held.Use(then => query(In(then)));
+
     /// <inheritdoc/>
     public byte[]? Get(ReadOnlySpan<byte> key) =>
         Known is { } known && key.SequenceEqual(known.Key) ? known.Value
@@ -82,6 +86,21 @@ internal sealed class GenerationRows(
         IBackwardView
             .Scan(view!, StateKeys.OfUser(from.Span), StateKeys.OfUser(to.Span))
             .Select(static row => new StateRow(row.Key[1..], row.Value));
+
+    /// <summary>
+    /// The rows of a range, each of which is valid only until the next one is asked for. They must be of one moment,
+    /// and the range must have an end.
+    /// </summary>
+    public IEnumerable<(ReadOnlyMemory<byte> Key, byte[] Value)> ScanBorrowed(
+        ReadOnlyMemory<byte> from,
+        ReadOnlyMemory<byte> to
+    )
+    {
+        foreach (var row in IBorrowedRowsView.Scan(view!, StateKeys.OfUser(from.Span), StateKeys.OfUser(to.Span)))
+        {
+            yield return (row.Key.AsMemory(1), row.Value);
+        }
+    }
 
     /// <summary>User rows of a view; an empty <paramref name="to"/> goes on to the last one.</summary>
     public static IEnumerable<StateRow> Scan(IStateView view, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)

@@ -293,6 +293,16 @@ internal sealed class QueryView(Guid id, IStateView view, TimeProvider time) : I
         }
     }
 
+    /// <summary>Runs a query, during which the view is not closed.</summary>
+    /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>
+    public T Use<T>(Func<IStateView, T> query)
+    {
+        lock (_gate)
+        {
+            return _isClosed ? throw new StateElsewhereException($"view {Id} is not open any more") : query(view);
+        }
+    }
+
     /// <summary>Reads user rows from a key on for as long as they are wanted.</summary>
     /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>
     public void Scan(ReadOnlyMemory<byte> from, Func<StateRow, bool> wantsMore) => Scan(from, default, wantsMore);

@@ -62,6 +62,7 @@ public sealed class JointViewTests : IDisposable
                         scans == 0 ? ([], []) : (new[] { (byte)random.Next(20) }, new[] { (byte)random.Next(20, 41) });
                     var all = TextsOf(rows.Scan(from, to));
                     Assert.Equal(all, TextsOf(view.Scan(from, to)));
+                    Assert.Equal(all, TextsOf(((IBorrowedRowsView)view).ScanBorrowed(from, to)));
                     all.Reverse();
                     Assert.Equal(all, TextsOf(IBackwardView.Scan(view, from, to)));
                     Assert.Equal(all, TextsOf(IBackwardView.Scan(rows, from, to)));
