@@ -1,7 +1,9 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Providers;
+using Orleans.Raft;
 using Orleans.Raft.Storage.Clustering;
 using Orleans.Raft.Storage.Setup;
 using Orleans.Storage;
@@ -26,6 +28,7 @@ public static class RaftSetupSiloBuilderExtensions
     /// The call is made of <c>UseRaftClustering</c>, <c>AddRaftGrainStorageAsDefault</c> and
     /// <c>UseRaftReminderService</c>. Call those, before or after it, to set their options. Another clustering provider
     /// takes the place of Raft's. So do another default grain storage and other reminders, if they are added first.
+    /// The <see cref="IRaftStorageCatalog"/> of the default Raft storage is also a service without a key.
     /// </para>
     /// </remarks>
     /// <example>
@@ -58,6 +61,13 @@ public static class RaftSetupSiloBuilderExtensions
         AddUnlessPresent(services, "a default grain storage", IsDefaultStorage, () =>
             builder.AddRaftGrainStorageAsDefault()
         );
+        if (services.Any(IsDefaultCatalog))
+        {
+            services.TryAddSingleton(static silo =>
+                silo.GetRequiredKeyedService<IRaftStorageCatalog>(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME)
+            );
+        }
+
         AddUnlessPresent(services, "reminders", IsReminderTable, () => builder.UseRaftReminderService());
         services.AddSingleton(provider => new SiloSetup(services, provider));
         services.AddSingleton<IPostConfigureOptions<RaftClusteringOptions>>(SetupOf);
@@ -99,6 +109,10 @@ public static class RaftSetupSiloBuilderExtensions
 
     private static bool IsDefaultStorage(ServiceDescriptor service) =>
         service.ServiceType == typeof(IGrainStorage)
+        && service.ServiceKey is ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
+
+    private static bool IsDefaultCatalog(ServiceDescriptor service) =>
+        service.ServiceType == typeof(IRaftStorageCatalog)
         && service.ServiceKey is ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME;
 
     private static bool IsReminderTable(ServiceDescriptor service) => service.ServiceType == typeof(IReminderTable);
