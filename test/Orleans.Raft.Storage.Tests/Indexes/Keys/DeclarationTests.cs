@@ -102,11 +102,9 @@ public sealed class DeclarationTests
         var day = TimeSpan.FromDays(1);
         Assert.Null(ProblemOf(index, index.Version(2), Posts.ExpireAfter(day)));
         Assert.Contains("declared twice", ProblemOf(index, index.ThenBy(post => post.Due)), StringComparison.Ordinal);
-        Assert.Contains(
-            "may have 8",
-            ProblemOf([.. Enumerable.Range(1, 9).Select(index.Version)]),
-            StringComparison.Ordinal
-        );
+        var many = Enumerable.Range(1, 16).Select(number => Posts.On($"index-{number}", post => post.Author)).ToList();
+        Assert.Null(ProblemOf([.. many, many[0].Version(2)]));
+        Assert.Contains("may have 16", ProblemOf([.. many, index]), StringComparison.Ordinal);
         Assert.Contains(
             "more than one expiry",
             ProblemOf(Posts.ExpireAfter(day), Posts.ExpireAfter(day).Version(2)),

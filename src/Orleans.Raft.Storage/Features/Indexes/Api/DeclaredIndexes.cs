@@ -93,9 +93,10 @@ internal sealed class DeclaredIndexes
         {
             var target = index.Declaration.Target;
             var siblings = Of(index.GrainType, index.StateName);
-            if (siblings.Length > IndexLimits.MaxIndexes)
+            var names = siblings.DistinctBy(static other => other.Name).Count();
+            if (names > IndexLimits.MaxIndexes)
             {
-                return $"{target} has {siblings.Length} indexes, and may have {IndexLimits.MaxIndexes}";
+                return $"{target} has {names} indexes, and may have {IndexLimits.MaxIndexes}";
             }
 
             if (siblings.Count(other => other.Lifetime is not null) > 1)

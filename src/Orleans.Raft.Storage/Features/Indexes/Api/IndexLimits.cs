@@ -5,8 +5,8 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <summary>The limits of indexes. They keep the index keys of one write within the parts of one command.</summary>
 internal static class IndexLimits
 {
-    /// <summary>Indexes on one state, each version and the expiry included.</summary>
-    public const int MaxIndexes = 8;
+    /// <summary>Indexes on one state, the expiry included. The versions of an index count as one.</summary>
+    public const int MaxIndexes = 16;
 
     /// <summary>
     /// Entries of one state, in all its indexes together. Of an index's versions, the largest counts.
