@@ -41,6 +41,49 @@ public sealed partial class StateKindTests
         Assert.Equal(hasCommitted ? 0 : 1, (await query.Equal(1).ToIdPageAsync(5)).Ids.Count);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_aggregate_takes_a_prepared_state_once_with_the_value_that_commits(bool hasCommitted)
+    {
+        await Test.SeedStateAsync(Joint("transactional", "c"), new Tally { Numbers = [10] });
+        await LeavePreparedAsync("transactional", hasCommitted, number: 2);
+        var query = Catalog.Query(IndexOf("transactional"));
+        var sums = await query.GroupByNext<int>().SumAsync<long>("total");
+        Assert.Equal(hasCommitted ? "[1, 10][2, 3]" : "[1, 11]", string.Concat(sums));
+        Assert.Equal(hasCommitted ? 13 : 11, await query.Where(static _ => true).SumAsync<int>("total"));
+    }
+
+    [Fact]
+    public async Task The_groups_add_up_transactional_states_without_reading_those_that_are_settled()
+    {
+        await Test.SeedStateAsync(Joint("transactional", "c"), new Tally { Numbers = [10] });
+        var groups = Test.Services.GetRequiredKeyedService<IndexGroups>(Provider);
+        var local = Test.Services.GetRequiredKeyedService<LocalIndexes>(Provider);
+        await Test.Services.GetRequiredKeyedService<IRaftIndexManagement>(Provider).WaitUntilReadyAsync();
+        var read = new IndexRead(
+            IndexReadKind.Totals,
+            local.Find("transactional", 1)!.Id,
+            IndexRowKeys.Between(IndexKeyKind.Value, IndexKeyKind.Value),
+            MaxRows: 10,
+            Flags: IndexReadFlags.Complete
+        )
+        {
+            OpenTransactions = local.Find("transactions:transactional:state", 1)!.Id,
+        };
+        var totals = new IndexTotals([], default);
+        foreach (var (_, page) in await groups.AskAllAsync(group => IndexGroups.ReadAsync(group, read, None), None))
+        {
+            Assert.Empty(page.Pending);
+            totals.Add(page.Totals);
+        }
+
+        Assert.Equal(1, totals.Whole.Entries);
+        var unknown = read with { OpenTransactions = 1 };
+        var refusals = await groups.AskAllAsync(group => IndexGroups.ReadAsync(group, unknown, None), None);
+        Assert.All(refusals, static one => Assert.Equal(IndexReadResult.NeedsStates, one.Page.Result));
+    }
+
     [Fact]
     public async Task A_prepared_state_does_not_expire_and_is_settled_without_a_call()
     {

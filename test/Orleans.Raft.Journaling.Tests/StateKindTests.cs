@@ -351,7 +351,8 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
         StateOf(kind)
             .On(kind, static tally =>
                 tally.Numbers.Count is Unindexable ? throw new FormatException() : tally.Numbers.Count
-            );
+            )
+            .Include("total", static tally => tally.Numbers.Sum());
 
     private static RaftExpiry ExpiryOf(string kind) =>
         StateOf(kind)

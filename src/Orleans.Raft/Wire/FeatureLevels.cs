@@ -75,6 +75,9 @@ internal static class FeatureLevels
     /// <summary>An erasure may be limited to some grain types.</summary>
     public const int ErasedTypes = 18;
 
+    /// <summary>Groups add up the entries of an index, and entries carry included values.</summary>
+    public const int Aggregates = 18;
+
     /// <summary>The highest that these binaries know: that of release 0.8.0.</summary>
     public const int Known = 18;
 
@@ -91,7 +94,8 @@ internal static class FeatureLevels
 
     /// <summary>The features that wait for <see cref="Known"/>.</summary>
     public const string AboveFloor =
-        "erasures by grain type, the refusal of imports that have missed an erasure, and transactions that read without writing";
+        "erasures by grain type, the refusal of imports that have missed an erasure, transactions that read without "
+        + "writing, indexes with included values, and aggregates that the groups compute";
 
     /// <summary>Why these binaries must not work with a catalog of the given level; null if they may.</summary>
     public static string? WhyTooNew(int level) =>

@@ -173,6 +173,97 @@ internal static class QueryScenarios
         );
     }
 
+    /// <summary>
+    /// Each write moves all entries of a state, and keeps their number and their value. A group needs several pages.
+    /// </summary>
+    [Scenario(Seeds = 1)]
+    public static async Task Aggregates_count_each_state_once_under_writes_a_kill_and_a_split(World world)
+    {
+        const int States = 32;
+        const int Tags = 40;
+        world.LimitDivisor = 256;
+        var index = RaftIndex
+            .For<Item>(GrainType.Create(ItemIndex.State), ItemIndex.State)
+            .OnEach("ranks", static item => item.Tags)
+            .Include("rank", static item => item.Rank);
+        var cluster = await StartAsync(world, silos: 4, groups: 2, _ => [index]);
+        var writer = cluster["s1"].Silo!;
+        var items = new Item[States];
+        await Task.WhenAll(Enumerable.Range(0, States).Select(MoveAsync));
+
+        var judged = 0;
+        for (var faults = HarmAsync(); !faults.IsCompletedSuccessfully; await world.WaitAsync(Millis(150)))
+        {
+            var moves = Task.WhenAll(Enumerable.Range(world.Random.Next(States - 4), 4).Select(MoveAsync));
+            var count = AskAsync(static query => query.CountAsync());
+            var sum = AskAsync(static query => query.SumAsync<long>("rank"));
+            var outcomes = await Task.WhenAll(Outcomes.OfAsync(count), Outcomes.OfAsync(sum));
+            if (outcomes is [Outcome.Done, Outcome.Done])
+            {
+                Assert.Equal((States * Tags, Tags * items.Sum(static item => item.Rank)), (await count, await sum));
+                judged++;
+            }
+
+            await moves;
+            await (faults.IsFaulted ? faults : Task.CompletedTask);
+        }
+
+        Assert.InRange(judged, 5, int.MaxValue);
+        await CompareAsync(static each => each.CountAsync(), static ranks => ranks.LongCount());
+        await CompareAsync(static each => each.SumAsync<int>("rank"), static ranks => ranks.Sum());
+        await CompareAsync(static each => each.AverageAsync<double>("rank"), static ranks => ranks.Average());
+        await CompareAsync(static each => each.MinAsync<int>("rank"), static ranks => ranks.Min());
+        await CompareAsync(static each => each.MaxAsync<int>("rank"), static ranks => ranks.Max());
+
+        async Task HarmAsync()
+        {
+            var management = new Hosting.RaftManagementGrain(writer.Local, guard: null!, ports: null!);
+            await writer.Process.CallAsync(() => management.SplitGroupAsync(SiloServices.Storage, 0));
+            cluster["s3"].Kill();
+            await world.WaitAsync(Seconds(3));
+            cluster["s3"].Start();
+            await world.UntilAsync("the split does not end", Seconds(120), () =>
+                Task.FromResult(cluster.Catalog!.FamilyOf(SiloServices.Storage)!.Unfinished.Any() ? "it runs" : null)
+            );
+        }
+
+        async Task MoveAsync(int key)
+        {
+            var tags = Enumerable.Range(world.Random.Next(200), Tags).Select(static tag => $"{tag:d3}");
+            items[key] = Item.None with { Rank = key * key, Tags = [.. tags] };
+            var storage = writer.Services.GetRequiredKeyedService<IGrainStorage>(SiloServices.Storage);
+            while (await Outcomes.OfAsync(writer.Process.CallAsync(StoreAsync)) is not Outcome.Done)
+            {
+                await world.WaitAsync(Millis(100));
+            }
+
+            async Task StoreAsync()
+            {
+                var state = new GrainState<Item>(Item.None);
+                await storage.ReadStateAsync(ItemIndex.State, IdOf("item", key), state);
+                state.State = items[key];
+                await storage.WriteStateAsync(ItemIndex.State, IdOf("item", key), state);
+            }
+        }
+
+        Task<T> AskAsync<T>(Func<RaftQuery<Item>, Task<T>> ask) => QueryAsync(cluster["s2"], ask, index);
+
+        async Task CompareAsync<T>(
+            Func<RaftGroupedQuery<string>, Task<IReadOnlyList<KeyValuePair<string, T>>>> ask,
+            Func<IEnumerable<int>, T> expected
+        )
+        {
+            var entries = items.SelectMany(static item => item.Tags.Select(tag => (Tag: tag, item.Rank)));
+            var byTag = entries.GroupBy(static one => one.Tag, static one => one.Rank);
+            Assert.Equal(
+                byTag
+                    .Select(tag => KeyValuePair.Create(tag.Key, expected(tag)))
+                    .OrderBy(static one => one.Key, StringComparer.Ordinal),
+                await AskAsync(query => ask(query.GroupByNext<string>()))
+            );
+        }
+    }
+
     private static async Task<SimCluster> StartAsync(
         World world,
         int silos,
@@ -225,9 +316,17 @@ internal static class QueryScenarios
         );
     }
 
-    private static Task<T> QueryAsync<T>(SimMachine machine, Func<RaftQuery<Item>, Task<T>> ask) =>
+    private static Task<T> QueryAsync<T>(
+        SimMachine machine,
+        Func<RaftQuery<Item>, Task<T>> ask,
+        RaftIndex<Item>? index = null
+    ) =>
         machine.Silo!.Process.CallAsync(() =>
-            ask(machine.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage).Query(Old))
+            ask(
+                machine
+                    .Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(SiloServices.Storage)
+                    .Query(index ?? Old)
+            )
         );
 
     // Timers add work of their own now and then, so each number is the least of some runs.

@@ -92,6 +92,7 @@ public sealed class QueryModelTests
             Assert.Equal(all, paged);
             Assert.Equal(all, await query.ToIdAsyncEnumerable().ToListAsync());
             Assert.Equal(all.Count, await query.CountAsync());
+            Assert.Equal(all.Skip(size), await query.Skip(size).ToIdAsyncEnumerable().ToListAsync());
             Assert.Equal(all.FirstOrDefault(), (await query.FirstOrDefaultAsync())?.GrainId ?? default);
 
             async Task<RaftQueryIdPage> ReadStatesAsync()

@@ -26,6 +26,8 @@ internal sealed class UnsettledIndex<T>(IndexedState target, GrainType grainType
 
     internal override bool CountsTowardLimits => false;
 
+    internal override bool ListsOpenTransactions => true;
+
     internal override byte[][] IndexKeysOf(object state) =>
         Stored.IsSettled(state)
             ? []

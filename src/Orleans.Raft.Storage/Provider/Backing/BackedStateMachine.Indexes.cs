@@ -9,7 +9,8 @@ internal sealed partial class BackedStateMachine
 {
     private async Task<IndexPage> ReadIndexAsync(ReplicaRowsLocation place, IndexRead read)
     {
-        var (page, index) = place.Rows.AtOneMoment(now =>
+        StoredIndex? index = null;
+        var page = IndexViews.Read(place.Rows, read, now =>
         {
             var constants = _machine.StoredConstants.Of(now);
             var layout = _machine.Layout;
@@ -19,7 +20,8 @@ internal sealed partial class BackedStateMachine
                 layout,
                 new IndexRead(IndexReadKind.Definition, read.Index)
             );
-            return (IndexReads.Read(now, constants, layout, read), definition.Index);
+            index = definition.Index;
+            return IndexReads.Read(now, constants, layout, read);
         });
         if (page.Result is not IndexReadResult.Done || index is null)
         {
@@ -30,6 +32,7 @@ internal sealed partial class BackedStateMachine
             .ConfigureAwait(false);
         if (!morePending.IsEmpty)
         {
+            place.Rows.Views.Close(page.View);
             return new IndexPage(IndexReadResult.TooManyPending, page.Slots) { Indexes = [index] };
         }
 

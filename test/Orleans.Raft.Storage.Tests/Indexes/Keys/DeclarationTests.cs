@@ -89,6 +89,11 @@ public sealed class DeclarationTests
         AssertRefused("use OnEach", () => Posts.On("by-tag", post => post.Tags));
         AssertRefused("only one", () => Posts.OnEach("by-tag", post => post.Tags).ThenByEach(post => post.Tags));
         AssertRefused("Only a column of text", () => Posts.On("by-due", post => post.Due).IgnoreCase());
+        var byDue = Posts.On("by-due", post => post.Due);
+        AssertRefused("cannot be included", () => byDue.Include("author", post => post.Author));
+        AssertRefused("already has 'Due'", () => byDue.Include("Due", post => post.Due));
+        AssertRefused("second index", () => byDue.Unique().Include("day", post => post.Due.Day));
+        AssertRefused("second index", () => byDue.Include("day", post => post.Due.Day).Unique());
         AssertRefused("span", () => Posts.ExpireAfter(TimeSpan.Zero));
         AssertRefused("interface", () => RaftIndex.For<IGrainWithStringKey, Post>("post"));
         AssertRefused("The class has 'post'", () => RaftIndex.For<PostGrain, Post>("posts"));

@@ -52,6 +52,22 @@ public sealed class BackedIndexTests
         Assert.Equal(("new", true), (BackedReplica.Text(found.Record), found.IsUnconfirmed));
     }
 
+    [Fact]
+    public async Task Totals_come_from_one_view_and_bring_the_payloads_of_pending_states()
+    {
+        var replica = await BuildAsync(keepsPayloads: false, "a", "b");
+        await replica.WriteAsync(2, WritePrecondition.Absent, "pending");
+        var read = All with { Kind = IndexReadKind.Totals, MaxRows = 1, Flags = IndexReadFlags.Complete };
+        var first = await replica.ReadAsync(read);
+        Assert.Equal(["pending"], TextsOf(first.Pending));
+
+        var last = await replica.ReadAsync(read.From(first.Next) with { View = first.View, Flags = default });
+        var totals = new IndexTotals([], default);
+        totals.Add(first.Totals);
+        totals.Add(last.Totals);
+        Assert.Equal((2, true, first.View), (totals.Whole.Entries, last.Next.IsEmpty, last.View));
+    }
+
     private static IEnumerable<string> TextsOf(IEnumerable<IndexedRecord> records) =>
         records.Select(static one => BackedReplica.Text(one.Record));
 

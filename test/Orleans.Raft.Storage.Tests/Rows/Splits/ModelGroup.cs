@@ -25,6 +25,9 @@ internal sealed class ModelGroup(RaftGroupId id, Func<IStoredStateMachine> creat
     /// <summary>How many reads it has answered.</summary>
     public int Reads { get; private set; }
 
+    /// <summary>Sees each read before it is answered.</summary>
+    public Action<ReadOnlyMemory<byte>>? OnRead { get; set; }
+
     /// <summary>One in so many commands has an unknown outcome; 0 for none.</summary>
     public int LosesOneIn { get; set; }
 
@@ -75,6 +78,7 @@ internal sealed class ModelGroup(RaftGroupId id, Func<IStoredStateMachine> creat
     {
         await order.YieldAsync();
         Reads++;
+        OnRead?.Invoke(query);
         var answer = options == RaftReadOptions.Local ? QueryFollower(query) : Query(query);
         await order.YieldAsync();
         return answer;

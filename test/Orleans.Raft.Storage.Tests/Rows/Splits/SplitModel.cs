@@ -40,6 +40,8 @@ internal sealed class SplitModel(string name, int groups, int seed, SlotRule rul
     /// <summary>A group of which one replica does not answer; null for none.</summary>
     public int? Incomplete { get; set; }
 
+    public int FeatureLevel { get; set; } = FeatureLevels.Known;
+
     public ModelGroup this[int index]
     {
         get
@@ -150,7 +152,7 @@ internal sealed class SplitModel(string name, int groups, int seed, SlotRule rul
     {
         private CatalogFamily _known = model.Family;
 
-        public int FeatureLevel => FeatureLevels.Known;
+        public int FeatureLevel => model.FeatureLevel;
 
         public IRaftGroup GetGroup(string name, int index) => model[index];
 

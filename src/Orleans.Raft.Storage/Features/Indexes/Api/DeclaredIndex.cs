@@ -50,8 +50,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
                 return state is null ? [] : declaration.IndexKeysOf(state);
             }
 
-            var values = Wrapper.PreparedOf(state).Append(Wrapper.ValueOf(state)).OfType<object>();
-            var indexKeys = new SortedSet<byte[]>(values.SelectMany(declaration.IndexKeysOf), IndexKey.Order);
+            var indexKeys = new SortedSet<byte[]>(ValuesIn(state).SelectMany(declaration.IndexKeysOf), IndexKey.Order);
 
             // A state does not expire while a transaction needs its record. A selector must fail before the commit,
             // though.
@@ -63,6 +62,45 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
             throw Failed(grainId, $"{exception.GetType().Name}: {exception.Message}", exception);
         }
     }
+
+    /// <summary>Those index keys, with the values that their entries carry.</summary>
+    /// <inheritdoc cref="IndexKeysOf(GrainId, object?)" path="/exception"/>
+    public IndexKeyList ListOf(GrainId grainId, object? state)
+    {
+        var indexKeys = IndexKeysOf(grainId, state);
+        if (indexKeys.Length == 0 || declaration.Included.IsEmpty)
+        {
+            return IndexKeyList.Of(indexKeys);
+        }
+
+        // Entries carry the last value, which is the committed one. A selector must fail before the commit, though.
+        var included = ValuesIn(state!).Select(value => IncludedOf(grainId, value)).ToList();
+        return IndexKeyList.Of(indexKeys, included[^1]);
+    }
+
+    /// <summary>The same for a stored state.</summary>
+    /// <exception cref="RaftException">As for a state in memory, or the payload cannot be read.</exception>
+    public IndexKeyList ListOf(RaftStateRecord record) =>
+        CountsFromLastWrite ? default : ListOf(record.GrainId, StateOf(record));
+
+    /// <summary>The encoded values that the entries of a state without its <see cref="Wrapper"/> carry.</summary>
+    /// <exception cref="RaftException">A selector threw.</exception>
+    public byte[] IncludedOf(GrainId grainId, object value)
+    {
+        try
+        {
+            return declaration.IncludedOf(value);
+        }
+        catch (Exception exception)
+        {
+            throw Failed(grainId, $"{exception.GetType().Name}: {exception.Message}", exception);
+        }
+    }
+
+    /// <summary>The list of the committed value in a <see cref="Wrapper"/>.</summary>
+    /// <exception cref="RaftException">A selector threw.</exception>
+    public IndexKeyList CommittedListOf(GrainId grainId, object stored) =>
+        new DeclaredIndex(declaration, grainType).ListOf(grainId, Wrapper!.ValueOf(stored));
 
     /// <summary>The index keys of the committed value in a <see cref="Wrapper"/>.</summary>
     /// <exception cref="RaftException">A selector threw.</exception>
@@ -115,4 +153,7 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
         var grain = grainId.ToString() is { Length: > 200 } text ? $"{text.AsSpan(0, 200)}…" : grainId.ToString();
         return new RaftException($"Index {this} cannot take state '{StateName}' of grain {grain}. {reason}", cause);
     }
+
+    private IEnumerable<object> ValuesIn(object state) =>
+        Wrapper is null ? [state] : Wrapper.PreparedOf(state).Append(Wrapper.ValueOf(state)).OfType<object>();
 }

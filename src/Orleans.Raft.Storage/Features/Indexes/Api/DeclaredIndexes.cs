@@ -70,7 +70,10 @@ internal sealed class DeclaredIndexes
             );
         }
 
-        if (declared.Declaration.Target != index.Target || !RaftIndexColumn.AreAlike(declared.Columns, index.Columns))
+        if (
+            declared.Declaration.Target != index.Target
+            || !RaftIndexColumn.AreAlike(declared.Declaration.Values, index.Values)
+        )
         {
             throw new ArgumentException(
                 $"Raft grain storage '{_provider}' has index {declared} with another state or other columns. Query the "

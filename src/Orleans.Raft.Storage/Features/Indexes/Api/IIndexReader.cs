@@ -16,6 +16,9 @@ internal interface IIndexReader
     /// <summary>Counts the entries.</summary>
     ValueTask<long> CountAsync(IndexQuery query, CancellationToken cancellationToken);
 
+    /// <summary>Adds up the entries. The plan's places must be those of the index.</summary>
+    ValueTask<IndexTotals> TotalAsync(IndexQuery query, TotalsPlan plan, CancellationToken cancellationToken);
+
     /// <summary>Counts the states on which a builder has found the selectors to fail.</summary>
     ValueTask<long> CountFailedAsync(LocalIndex index, CancellationToken cancellationToken);
 }

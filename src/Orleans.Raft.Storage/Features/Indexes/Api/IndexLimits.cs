@@ -28,6 +28,9 @@ internal static class IndexLimits
     /// <summary>The combinations of values that a query can ask for. Each is a seek in every group.</summary>
     public const int MaxRanges = 256;
 
+    /// <summary>The values by which one aggregate can be grouped. The calling silo keeps a total for each.</summary>
+    public const int MaxTotals = 10_000;
+
     public const int MaxNameLength = 100;
     public const int MaxPageSize = 1000;
 

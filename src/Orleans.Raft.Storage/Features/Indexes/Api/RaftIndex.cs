@@ -41,6 +41,12 @@ public abstract class RaftIndex
 
     internal ImmutableArray<RaftIndexColumn> Columns { get; }
 
+    /// <summary>The values that its entries carry, and by which they are not sorted.</summary>
+    internal virtual ImmutableArray<RaftIndexColumn> Included => [];
+
+    /// <summary>Its columns, and then the included values. Aggregates name one by its place here.</summary>
+    internal ImmutableArray<RaftIndexColumn> Values => Columns.AddRange(Included);
+
     /// <summary>Whether no two states may have the same values.</summary>
     internal bool IsUnique { get; private protected init; }
 
@@ -55,6 +61,9 @@ public abstract class RaftIndex
 
     /// <summary>False for an index that the silo declares by itself.</summary>
     internal virtual bool CountsTowardLimits => true;
+
+    /// <summary>Whether each transactional state that has a prepared value has an entry in it.</summary>
+    internal virtual bool ListsOpenTransactions => false;
 
     /// <summary>Begins a declaration for one state of a grain class.</summary>
     /// <typeparam name="TGrain">The grain's class, not its interface. Classes that derive from it are not
@@ -95,6 +104,9 @@ public abstract class RaftIndex
 
     /// <summary>Runs the selectors of an index, and returns the values of each entry. They share one array.</summary>
     internal virtual IEnumerable<object?[]> ValuesOf(object state) => [];
+
+    /// <summary>Runs the selectors of the included values, and encodes those like an index key.</summary>
+    internal virtual byte[] IncludedOf(object state) => [];
 
     /// <summary>Reads a stored state as the type that the selectors take.</summary>
     internal abstract object? StateOf(RaftStateRecord record);

@@ -112,7 +112,7 @@ public sealed class RaftIndexBuilder<TState>
             name.Length is > 0 and <= IndexLimits.MaxNameLength
             && char.IsAsciiLetterOrDigit(name[0])
             && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
-            ? new RaftIndex<TState>(_target, name, 1, [], [])
+            ? new RaftIndex<TState>(_target, name, 1, [], [], [])
             : throw new ArgumentException(
                 $"'{name}' cannot name an index. Use 1 to {IndexLimits.MaxNameLength} ASCII letters, digits, hyphens, "
                     + "underscores and dots, and begin with a letter or digit.",

@@ -20,6 +20,9 @@ public sealed record RaftIndexStatus
     /// <summary>Its columns.</summary>
     public IReadOnlyList<RaftIndexColumn> Columns { get; internal init; } = [];
 
+    /// <summary>The values that it includes.</summary>
+    public IReadOnlyList<RaftIndexColumn> Included { get; internal init; } = [];
+
     /// <summary>The span of an expiry; null for an index.</summary>
     public TimeSpan? ExpireAfter { get; internal init; }
 

@@ -1,3 +1,4 @@
+using System.Numerics;
 using System.Runtime.CompilerServices;
 using Orleans.Raft.Storage.Indexes;
 
@@ -11,7 +12,8 @@ namespace Orleans.Raft;
 /// A query sees every write that was acknowledged before it began, and activates no grain. It is not a snapshot: a
 /// state whose indexed values change while the query runs may be returned twice or not at all. Bounds compare values,
 /// whatever the column's direction, and a range never contains null. The types of values are checked when a condition
-/// is added, and not by the compiler.
+/// is added, and not by the compiler. An aggregate without <see cref="Where"/> reads each group as of one moment, and so
+/// counts each state once.
 /// </remarks>
 /// <typeparam name="TState">The type of the state.</typeparam>
 public sealed class RaftQuery<TState>
@@ -19,22 +21,36 @@ public sealed class RaftQuery<TState>
     private const int StreamPageSize = 256;
 
     private readonly IIndexReader _reader;
+    private readonly RaftIndex<TState> _index;
     private readonly IndexKeyFilter _filter;
     private readonly IndexQuery _query;
+    private readonly long _skipped;
 
     internal RaftQuery(IIndexReader reader, RaftIndex<TState> index)
         : this(
             reader,
+            index,
             new(index.Name, index.Columns),
-            new(index.Name, index.VersionNumber, IndexKeyRange.All, SkipsFailed: false)
+            new(index.Name, index.VersionNumber, IndexKeyRange.All, SkipsFailed: false),
+            skipped: 0
         ) { }
 
-    private RaftQuery(IIndexReader reader, IndexKeyFilter filter, IndexQuery query)
+    private RaftQuery(
+        IIndexReader reader,
+        RaftIndex<TState> index,
+        IndexKeyFilter filter,
+        IndexQuery query,
+        long skipped
+    )
     {
         _reader = reader;
+        _index = index;
         _filter = filter;
         _query = query;
+        _skipped = skipped;
     }
+
+    private Aggregates Aggregates => new(_index.Name, _index.Values);
 
     /// <summary>Fixes the next column to a value, which may be null.</summary>
     /// <exception cref="ArgumentException">The value does not fit the column, or no column is left for this
@@ -100,6 +116,25 @@ public sealed class RaftQuery<TState>
     /// fails the query.
     /// </summary>
     public RaftQuery<TState> SkipFailedStates() => With(_query with { SkipsFailed = true });
+
+    /// <summary>
+    /// Leaves out the first results, as for a numbered page. It reads no states for them, unless a condition needs
+    /// them or they are transactional, but its cost grows with their number. It applies after all conditions and
+    /// <see cref="Reverse"/>, and not again to a page that is asked for with a token.
+    /// </summary>
+    /// <param name="count">0 or more.</param>
+    /// <exception cref="ArgumentOutOfRangeException">The count is negative.</exception>
+    public RaftQuery<TState> Skip(int count)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(count);
+        return new(_reader, _index, _filter, _query, _skipped + count);
+    }
+
+    /// <summary>Groups the results by the first column that is not fixed, for an aggregate of each of its values.</summary>
+    /// <typeparam name="TKey">The type of that column. Make it nullable if the column is.</typeparam>
+    /// <exception cref="ArgumentException">All columns are fixed, or the type is not that of the column.</exception>
+    /// <exception cref="InvalidOperationException">The query skips results.</exception>
+    public RaftGroupedQuery<TKey> GroupByNext<TKey>() => new(_reader, Unskipped(), Aggregates, _filter);
 
     /// <summary>Reads the first result; null if there is none.</summary>
     /// <param name="cancellationToken">Ends the wait.</param>
@@ -168,13 +203,62 @@ public sealed class RaftQuery<TState>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftIndexNotReadyException">The index is incomplete.</exception>
     /// <exception cref="RaftException">A group could not answer.</exception>
+    /// <exception cref="InvalidOperationException">The query skips results.</exception>
     public async Task<long> CountAsync(CancellationToken cancellationToken = default) =>
-        await _reader.CountAsync(_query, cancellationToken);
+        await _reader.CountAsync(Unskipped(), cancellationToken);
+
+    /// <summary>
+    /// Adds up a number over the results, and leaves nulls out. Without values, the sum is 0. Integers and decimals are
+    /// added exactly. Only a sum with more digits than its type has is rounded, once.
+    /// </summary>
+    /// <typeparam name="TValue">The type of the sum: any type of number for integers, <see cref="decimal"/> or
+    /// <see cref="double"/> for decimals, and <see cref="double"/> or <see cref="float"/> for those.</typeparam>
+    /// <param name="name">The name of an included value, or of a column.</param>
+    /// <param name="cancellationToken">Ends the wait, and the work of the groups.</param>
+    /// <exception cref="ArgumentException">The index has no such value, or the type does not fit it.</exception>
+    /// <exception cref="OverflowException">The result is too large for the type.</exception>
+    /// <exception cref="RaftIndexNotReadyException">The index is incomplete.</exception>
+    /// <exception cref="RaftException">A group could not answer.</exception>
+    /// <exception cref="InvalidOperationException">The query skips results.</exception>
+    public Task<TValue> SumAsync<TValue>(string name, CancellationToken cancellationToken = default)
+        where TValue : INumber<TValue> => ComputeAsync(Aggregates.Sum<TValue>(name), cancellationToken);
+
+    /// <summary>The average of a number over the results, without the nulls; null if there is no other value.</summary>
+    /// <typeparam name="TValue">The type of the average: <see cref="double"/>, or <see cref="decimal"/> for integers
+    /// and decimals.</typeparam>
+    /// <inheritdoc cref="SumAsync" path="/*[self::param or self::exception]"/>
+    public Task<TValue?> AverageAsync<TValue>(string name, CancellationToken cancellationToken = default)
+        where TValue : struct, IFloatingPoint<TValue> =>
+        ComputeAsync(Aggregates.Average<TValue>(name), cancellationToken);
+
+    /// <summary>The least value among the results, without the nulls; null if there is no other value.</summary>
+    /// <typeparam name="TValue">The type of the value, which is no text. Instants are returned in UTC.</typeparam>
+    /// <inheritdoc cref="SumAsync" path="/*[self::param or self::exception]"/>
+    public Task<TValue?> MinAsync<TValue>(string name, CancellationToken cancellationToken = default)
+        where TValue : struct => ComputeAsync(Aggregates.Extreme<TValue>(name, isLeast: true), cancellationToken);
+
+    /// <summary>The greatest value among the results, without the nulls; null if there is no other value.</summary>
+    /// <inheritdoc cref="MinAsync" path="/*[not(self::summary)]"/>
+    public Task<TValue?> MaxAsync<TValue>(string name, CancellationToken cancellationToken = default)
+        where TValue : struct => ComputeAsync(Aggregates.Extreme<TValue>(name, isLeast: false), cancellationToken);
 
     private static RaftQueryResult<TState> ResultOf(IndexHit hit) =>
         new(hit.Record.GrainId, hit.Record.ETag, (TState)hit.State!);
 
-    private ValueTask<IndexHits> ReadAsync(
+    private IndexQuery Unskipped() =>
+        _skipped == 0
+            ? _query
+            : throw new InvalidOperationException(
+                $"An aggregate of index '{_index.Name}' covers all results. Compute it from the query without Skip."
+            );
+
+    private async Task<T> ComputeAsync<T>(Aggregate<T> aggregate, CancellationToken cancellationToken)
+    {
+        var totals = await _reader.TotalAsync(Unskipped(), new(GroupedBy: null, aggregate.Value), cancellationToken);
+        return aggregate.ResultOf(totals.Whole);
+    }
+
+    private async ValueTask<IndexHits> ReadAsync(
         IndexResult result,
         int size,
         string? token,
@@ -183,7 +267,21 @@ public sealed class RaftQuery<TState>
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(size, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(size, IndexLimits.MaxPageSize);
-        return _reader.ReadAsync(_query with { Result = result }, size, token is "" ? null : token, cancellationToken);
+        token = token is "" ? null : token;
+        for (var left = token is null ? _skipped : 0; left > 0; )
+        {
+            var most = (int)Math.Min(left, IndexLimits.MaxPageSize);
+            var ids = await _reader.ReadAsync(_query with { Result = IndexResult.Id }, most, token, cancellationToken);
+            if (ids.NextToken is null)
+            {
+                return new IndexHits([], NextToken: null);
+            }
+
+            left -= ids.Hits.Count;
+            token = ids.NextToken;
+        }
+
+        return await _reader.ReadAsync(_query with { Result = result }, size, token, cancellationToken);
     }
 
     private async IAsyncEnumerable<IndexHit> StreamAsync(
@@ -205,7 +303,8 @@ public sealed class RaftQuery<TState>
         } while (token is not null);
     }
 
-    private RaftQuery<TState> With(IndexKeyFilter filter) => new(_reader, filter, _query.With(filter));
+    private RaftQuery<TState> With(IndexKeyFilter filter) =>
+        new(_reader, _index, filter, _query.With(filter), _skipped);
 
-    private RaftQuery<TState> With(IndexQuery query) => new(_reader, _filter, query);
+    private RaftQuery<TState> With(IndexQuery query) => new(_reader, _index, _filter, query, _skipped);
 }

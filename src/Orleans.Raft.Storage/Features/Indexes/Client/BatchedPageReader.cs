@@ -90,7 +90,7 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
         if (
             ids.Length != request.Groups.Count
             || !IndexRead.TryDecode(request.Read.Memory, out var read)
-            || read.Kind is not (IndexReadKind.Entries or IndexReadKind.Count)
+            || read.Kind is not (IndexReadKind.Entries or IndexReadKind.Count or IndexReadKind.Totals)
         )
         {
             return new PeerAnswer { Failure = "it does not know this kind of query" };

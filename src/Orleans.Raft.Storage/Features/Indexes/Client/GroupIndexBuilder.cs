@@ -99,7 +99,7 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
         var (page, steps) = _working
             ?? (await IndexGroups.ReadAsync(group, new IndexRead(IndexReadKind.Definition, index.Id), stopping), 0);
         _working = null;
-        if (page.Result is IndexReadResult.NotOwned)
+        if (page.Result is IndexReadResult.NotOwned || groups.WaitsForUpgrade(index.Stored))
         {
             return new(page);
         }

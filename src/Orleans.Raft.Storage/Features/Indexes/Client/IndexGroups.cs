@@ -51,6 +51,9 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
     /// <summary>How long a request may take, and the time by which that is measured.</summary>
     public (TimeSpan Timeout, TimeProvider Time) Budget => catalog.BudgetOf(provider);
 
+    /// <summary>Whether every replica can add entries up, and store included values.</summary>
+    public bool HasAggregates => catalog.FeatureLevel >= FeatureLevels.Aggregates;
+
     /// <summary>The grain of a state in an index.</summary>
     public static GrainId GrainOf(StoredIndex index, ReadOnlySpan<byte> grainKey) =>
         RecordKey.TryParse([.. index.States, .. grainKey], out var grain, out _) ? grain : default;
@@ -101,6 +104,9 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
         return page;
     }
 
+    /// <summary>Whether no group may have an index yet (docs/safety/indexes.md#included-values).</summary>
+    public bool WaitsForUpgrade(StoredIndex index) => index.IncludesValues && !HasAggregates;
+
     public ValueTask<SlotOwners> OwnersAsync(CancellationToken cancellationToken) =>
         router.OwnersAsync(cancellationToken);
 
@@ -124,14 +130,21 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
     public Task<RaftStateRecord?> ReadAsync(RaftStateId id, CancellationToken cancellationToken) =>
         records.ReadAsync(id, cancellationToken);
 
-    /// <summary>Has the grain store the outcomes of a record's prepared values.</summary>
+    /// <summary>Has the grain store the outcomes of a record's prepared values; false if it has none.</summary>
     /// <exception cref="RaftException">The record cannot be read, or an outcome could not be stored.</exception>
-    public async Task SettleAsync(DeclaredIndex index, RaftStateRecord record, CancellationToken cancellationToken)
+    public async Task<bool> SettleAsync(
+        DeclaredIndex index,
+        RaftStateRecord record,
+        CancellationToken cancellationToken
+    )
     {
-        if (index.StateOf(record) is { } stored && index.Wrapper!.PreparedOf(stored).Any())
+        if (index.StateOf(record) is not { } stored || !index.Wrapper!.PreparedOf(stored).Any())
         {
-            await Settler!().SettleAsync(new(record.GrainId, index.StateName), cancellationToken);
+            return false;
         }
+
+        await Settler!().SettleAsync(new(record.GrainId, index.StateName), cancellationToken);
+        return true;
     }
 
     /// <summary>Sends a request to the owners of all slots, and follows the slots that splits move meanwhile.</summary>

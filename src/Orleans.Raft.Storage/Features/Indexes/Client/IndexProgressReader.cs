@@ -82,13 +82,15 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
     private RaftIndexStatus StatusOf(StoredIndex index, int groupCount)
     {
         RecordKey.TryParse(index.States, out var grain, out var stateName);
+        var values = RaftIndexColumn.Decode(index.Columns.Span);
         return new RaftIndexStatus
         {
             Name = index.Name,
             Version = index.Version,
             GrainType = grain.Type,
             StateName = stateName,
-            Columns = RaftIndexColumn.Decode(index.Columns.Span),
+            Columns = values.RemoveAll(static value => value.IsIncluded),
+            Included = values.RemoveAll(static value => !value.IsIncluded),
             ExpireAfter = LocalOf(index)?.Declared.Lifetime,
             IsDeclared = LocalOf(index) is not null,
             Groups = groupCount,

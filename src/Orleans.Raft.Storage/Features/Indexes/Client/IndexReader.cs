@@ -44,6 +44,9 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     /// <inheritdoc cref="DeclaredIndexes.ClassesOf"/>
     public Func<string, Type?>? ClassOf { get; init; }
 
+    /// <summary>The entries that one request adds up, which takes some milliseconds.</summary>
+    public int TotalledRows { get; init; } = Platform.Current.Limit(131_072);
+
     /// <summary>Null if each query asks all groups.</summary>
     public IIndexShortcut? Shortcut { get; init; }
 
@@ -112,19 +115,12 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     /// <inheritdoc/>
     public async ValueTask<long> CountAsync(IndexQuery query, CancellationToken cancellationToken)
     {
-        query = WithKind(query) with { Result = IndexResult.Id, IsReversed = false };
-        if (query.NeedsPayloads)
+        // The groups are known only with the catalog, and so with the cluster's feature level.
+        await groups.OwnersAsync(cancellationToken);
+        query = WithKind(query) with { IsReversed = false };
+        if (groups.HasAggregates || query.NeedsStates)
         {
-            var count = 0L;
-            var token = (string?)null;
-            do
-            {
-                var page = await ReadAsync(query, IndexLimits.MaxPageSize, token, cancellationToken);
-                count = count + page.Hits.Count;
-                token = page.NextToken;
-            } while (token is not null);
-
-            return count;
+            return (await TotalAsync(query, default, cancellationToken)).Whole.Entries;
         }
 
         var (index, local) = await FindAsync(query, cancellationToken);
@@ -137,6 +133,42 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             scan => scan.CountAsync(cancellationToken),
             cancellationToken
         );
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<IndexTotals> TotalAsync(
+        IndexQuery query,
+        TotalsPlan plan,
+        CancellationToken cancellationToken
+    )
+    {
+        var (index, local) = await FindAsync(query, cancellationToken);
+        await groups.OwnersAsync(cancellationToken);
+        query = WithKind(query) with { IsReversed = false };
+        var open = query.IsTransactional ? OpenTransactionsOf(local!) : 0;
+
+        // An index that includes values is never ready before the groups can add it up.
+        var mayAskGroups = groups.HasAggregates || index.IncludesValues;
+        IndexTotals? totals = null;
+        if (mayAskGroups && open is not null && query is { Filter: null, Check: null })
+        {
+            var read = ReadOf(query, IndexReadKind.Totals, index, IndexReadFlags.None) with
+            {
+                MaxRows = TotalledRows,
+                Plan = plan,
+                OpenTransactions = open.Value,
+            };
+            totals = await WhenReadyAsync(
+                index,
+                local,
+                read,
+                query.OnlyValue,
+                scan => scan.TotalAsync(cancellationToken),
+                cancellationToken
+            );
+        }
+
+        return totals ?? await TotalPagesAsync(query, plan, index, local, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -169,6 +201,51 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             (byte[])[(byte)IndexKeyKind.Value, .. indexKeys.From.Span],
             (byte[])[(byte)IndexKeyKind.Value, .. indexKeys.To.Span]
         );
+
+    // The id of the index that lists the open transactions of its states; null if there is none that helps. No selector
+    // tells the time of a write, so such a state can't be judged by itself.
+    private ulong? OpenTransactionsOf(LocalIndex local)
+    {
+        var siblings = indexes.Of(local.Declared.GrainType, local.Declared.StateName)!;
+        var open = Array.Find(siblings, static sibling => sibling.Declared.Declaration.ListsOpenTransactions);
+        return local.Stored.IsOfWriteTime ? null : open?.Id;
+    }
+
+    // Adds up the results of a query here, where the groups can't do it.
+    private async Task<IndexTotals> TotalPagesAsync(
+        IndexQuery query,
+        TotalsPlan plan,
+        StoredIndex index,
+        LocalIndex? local,
+        CancellationToken cancellationToken
+    )
+    {
+        var totals = new IndexTotals(index.ColumnShapes, plan);
+        string? token = null;
+        do
+        {
+            var page = await ReadAsync(
+                query with
+                {
+                    Result = IndexResult.Id,
+                },
+                IndexLimits.MaxPageSize,
+                token,
+                cancellationToken
+            );
+            foreach (var hit in page.Hits)
+            {
+                // An index that includes values gets here only with a query that reads the states.
+                var included = index.IncludesValues ? local!.Declared.IncludedOf(hit.Record.GrainId, hit.State!) : [];
+                totals.Add(hit.IndexKey.Span, included);
+            }
+
+            totals.RequireFew(index.Name);
+            token = page.NextToken;
+        } while (token is not null);
+
+        return totals;
+    }
 
     private IndexQuery WithKind(IndexQuery query) =>
         query with
@@ -333,6 +410,13 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             try
             {
                 metadataStore?.RequireOpen();
+                if (groups.WaitsForUpgrade(index))
+                {
+                    throw new IndexIncompleteException(
+                        "it includes values, and is built when the upgrade from release 0.7.0 has finished"
+                    );
+                }
+
                 var only =
                     !onlyValue.IsEmpty && local is { Stored.IsUnique: true } && Shortcut is { } shortcut
                         ? await shortcut.NarrowAsync(local, onlyValue, cancellationToken)

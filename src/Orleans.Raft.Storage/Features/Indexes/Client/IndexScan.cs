@@ -16,6 +16,10 @@ namespace Orleans.Raft.Storage.Indexes;
 /// lies before all cursors. Cursors at the same position are read together, by <see cref="BatchedPageReader"/> as far
 /// as it can. If a page covers only a part of a cursor's slots, the group has been split, and new cursors continue the rest.
 /// </para>
+/// <para>
+/// For <b>totals</b>, each cursor is read to its end at once and as of one moment, and no entry is returned
+/// (docs/safety/indexes.md#aggregates).
+/// </para>
 /// </remarks>
 /// <param name="groups">The provider's groups.</param>
 /// <param name="owners">Their slots.</param>
@@ -47,6 +51,13 @@ internal sealed class IndexScan(
             .Select(static part => (new Cursor(part.Group, part.Slots, default), ReadOnlyMemory<byte>.Empty)),
         read.Order
     );
+
+    private readonly Lock _gate = new();
+
+    // Null unless it reads totals. The groups' pages arrive on any thread, and are added under the lock.
+    private readonly IndexTotals? _totals =
+        read.Kind is IndexReadKind.Totals ? new(index.ColumnShapes, read.Plan) : null;
+    private bool _needsStates;
 
     /// <summary>Null if each group is to be asked by itself.</summary>
     public BatchedPageReader? Silos { get; init; }
@@ -100,6 +111,19 @@ internal sealed class IndexScan(
         }
 
         return count;
+    }
+
+    /// <summary>The totals of the entries; null if a group can't tell which of them are committed.</summary>
+    /// <inheritdoc cref="NextAsync" path="/exception"/>
+    public async Task<IndexTotals?> TotalAsync(CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        while (!_needsStates && TakeDue() is [_, ..] due)
+        {
+            await FillAsync(due, read.MaxRows, cancellationToken);
+        }
+
+        return _needsStates ? null : _totals;
     }
 
     // The cursors that may have an entry before the first known one.
@@ -157,7 +181,7 @@ internal sealed class IndexScan(
         IndexRead ReadOf(int slots) =>
             rest with
             {
-                MaxRows = read.Kind is IndexReadKind.Count ? wanted : ShareOf(wanted, slots),
+                MaxRows = read.Kind is IndexReadKind.Entries ? ShareOf(wanted, slots) : wanted,
             };
 
         async Task ReadOneAsync(int at)
@@ -165,9 +189,7 @@ internal sealed class IndexScan(
             var cursor = cursors[at];
             var wait = (SlotOwnerWait?)null;
             while (
-                !cursor.Takes(
-                    pages[at] = await IndexGroups.ReadAsync(cursor.Group, ReadOf(cursor.Slots.Count), cancellationToken)
-                )
+                !cursor.Takes(pages[at] = await ReadAloneAsync(cursor, ReadOf(cursor.Slots.Count), cancellationToken))
             )
             {
                 await (wait ??= owners.BeginWait()).PauseAsync(cursor.Group.Id, cursor.Slots.First, cancellationToken);
@@ -175,8 +197,100 @@ internal sealed class IndexScan(
         }
     }
 
+    // Of totals, it returns the first page as if that were the only one, and adds the others itself.
+    private async Task<IndexPage> ReadAloneAsync(Cursor cursor, IndexRead own, CancellationToken cancellationToken)
+    {
+        if (_totals is null)
+        {
+            return await IndexGroups.ReadAsync(cursor.Group, own, cancellationToken);
+        }
+
+        IndexPage? first = null;
+        var format = new TotalsFormat(own);
+        await foreach (var page in ViewReader.ReadAsync(PinnedViewReads.Of(cursor.Group), format, cancellationToken))
+        {
+            if (first is not null)
+            {
+                Add(totals => totals.Add(page.Totals));
+            }
+            else if (cursor.Takes(page))
+            {
+                first = page;
+            }
+            else
+            {
+                return page;
+            }
+        }
+
+        return first! with
+        {
+            Next = default,
+        };
+    }
+
+    private void Add(Action<IndexTotals> add)
+    {
+        lock (_gate)
+        {
+            add(_totals!);
+            _totals!.RequireFew(index.Name);
+        }
+    }
+
+    // Adds a page's totals, and the entries of the states that the group has left out of them.
+    private async Task AddAsync(RaftGroupId group, IndexPage page, CancellationToken cancellationToken)
+    {
+        Add(totals => totals.Add(page.Totals));
+        var ranges = read.Ranges();
+        foreach (var some in page.Pending.Chunk(Parallelism))
+        {
+            foreach (var list in await Task.WhenAll(some.Select(one => CommittedAsync(group, one, cancellationToken))))
+            {
+                foreach (var indexKey in list)
+                {
+                    if (IndexRead.Contains(ranges, indexKey))
+                    {
+                        Add(totals => totals.Add(indexKey.Span[1..], list.Included.Span));
+                    }
+                }
+            }
+        }
+    }
+
+    // The index keys of a state's committed value. A prepared value may have been acknowledged, or may yet abort.
+    private async Task<IndexKeyList> CommittedAsync(
+        RaftGroupId group,
+        IndexedRecord one,
+        CancellationToken cancellationToken
+    )
+    {
+        var listed = await EvaluateAsync(group, one, cancellationToken);
+        if (listed.Count == 0 || local?.Declared is not { Wrapper.IsTransactional: true } declared)
+        {
+            return listed;
+        }
+
+        var grainKey = IndexRowKeys.GrainKeyOf(one.Position);
+        var record = await groups.StateOfAsync(group, index, grainKey, one.Record, cancellationToken);
+        if (!await groups.SettleAsync(declared, record, cancellationToken))
+        {
+            return listed;
+        }
+
+        var settled = await groups.ReadAsync(new(record.GrainId, declared.StateName), cancellationToken);
+        var stored = settled is null ? null : declared.StateOf(settled);
+        return stored is null ? default : declared.CommittedListOf(record.GrainId, stored);
+    }
+
     private async Task TakeAsync(Cursor cursor, IndexPage page, CancellationToken cancellationToken)
     {
+        _needsStates |= page.Result is IndexReadResult.NeedsStates;
+        if (_needsStates)
+        {
+            return;
+        }
+
         var group = cursor.Group.Id;
         if (page.Result is IndexReadResult.TooManyPending || page.Pending.Count > ManyPending)
         {
@@ -192,7 +306,15 @@ internal sealed class IndexScan(
             throw new IndexIncompleteException(IndexGroups.WhyNotReady(group, page));
         }
 
-        await MatchAsync(cursor, page, cancellationToken);
+        if (_totals is null)
+        {
+            await MatchAsync(cursor, page, cancellationToken);
+        }
+        else
+        {
+            await AddAsync(group, page, cancellationToken);
+        }
+
         if (!page.Next.IsEmpty)
         {
             _cursors.Enqueue(new Cursor(cursor.Group, page.Slots, page.Next), page.Next);

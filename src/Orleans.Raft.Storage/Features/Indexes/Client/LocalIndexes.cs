@@ -14,11 +14,11 @@ internal sealed class LocalIndex(DeclaredIndex declared)
             RecordKey.Create(GrainId.Create(declared.GrainType, default(IdSpan)), declared.StateName),
             declared.Name,
             declared.Version,
-            [KindOf(declared), .. declared.Columns.SelectMany(ShapeOf)]
+            [KindOf(declared), .. declared.Declaration.Values.SelectMany(ShapeOf)]
         )
         {
             IsOfWriteTime = declared.CountsFromLastWrite,
-            Columns = RaftIndexColumn.Encode(declared.Columns),
+            Columns = RaftIndexColumn.Encode(declared.Declaration.Values),
         };
 
     public ulong Id => Stored.Id;
@@ -35,7 +35,7 @@ internal sealed class LocalIndex(DeclaredIndex declared)
     {
         try
         {
-            return (IndexKeyList.Of(declared.IndexKeysOf(record)), null);
+            return (declared.ListOf(record), null);
         }
         catch (RaftException exception)
         {
@@ -51,8 +51,7 @@ internal sealed class LocalIndex(DeclaredIndex declared)
         : index.Declaration.IsUnique ? StoredIndex.UniqueShape
         : (byte)0;
 
-    private static byte[] ShapeOf(RaftIndexColumn column) =>
-        [(byte)column.Kind, (byte)((column.IsDescending ? 1 : 0) | (column.IsCollection ? 2 : 0))];
+    private static byte[] ShapeOf(RaftIndexColumn column) => [(byte)column.Kind, column.Shape.Flags];
 }
 
 /// <summary>The indexes that this silo declares for a provider. Computes the index keys that its writes carry.</summary>
@@ -115,11 +114,11 @@ internal sealed class LocalIndexes
         var name = "";
         foreach (var index in indexes)
         {
-            var values = state is RaftStateRecord record
-                ? index.Declared.IndexKeysOf(record)
-                : index.Declared.IndexKeysOf(grainId, state);
+            var list = state is RaftStateRecord record
+                ? index.Declared.ListOf(record)
+                : index.Declared.ListOf(grainId, state);
             (before, most) = index.Stored.Name == name ? (before, most) : (before + most, 0);
-            var counted = index.Declared.Declaration.CountsTowardLimits ? values.Length : 0;
+            var counted = index.Declared.Declaration.CountsTowardLimits ? list.Count : 0;
             most = Math.Max(most, index.Stored.IsOfWriteTime ? 1 : counted);
             name = index.Stored.Name;
             if (before + most > IndexLimits.MaxEntries)
@@ -131,7 +130,6 @@ internal sealed class LocalIndexes
             }
 
             // If several versions have more than a command can carry, the state becomes pending in the later ones.
-            var list = IndexKeyList.Of(values);
             if (!index.Stored.IsOfWriteTime && indexKeys.Length + StateIndexKeys.SizeOf(list) <= MaxCommandBytes)
             {
                 indexKeys = StateIndexKeys.With(indexKeys, index.Id, list);

@@ -71,6 +71,42 @@ internal static class ColumnValues
                 + $"type {value.GetType().Name}."
         );
 
+    /// <summary>Checks that a column's values can be returned as a type.</summary>
+    /// <exception cref="ArgumentException">They cannot.</exception>
+    public static void Require<T>(RaftIndexColumn column)
+    {
+        var type = Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T);
+        var isOtherEnum = type.IsEnum && type != (column.EnumType ?? type);
+        if (KindOf(type) != (column.IsText ? ColumnType.Text : column.Kind) || isOtherEnum)
+        {
+            throw new ArgumentException(
+                $"{column.Name} is {column.EnumType?.Name ?? TypeNameOf(column.Kind)}, and cannot be returned as "
+                    + $"{type.Name}. Change the type argument."
+            );
+        }
+    }
+
+    /// <summary>A decoded value as a type that <see cref="Require"/> has accepted.</summary>
+    /// <exception cref="OverflowException">An integer does not fit the type.</exception>
+    public static T As<T>(object value)
+    {
+        var type = Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T);
+        var culture = CultureInfo.InvariantCulture;
+        return (T)(
+            value switch
+            {
+                Int128 whole when type.IsEnum => Enum.ToObject(
+                    type,
+                    System.Convert.ChangeType((decimal)whole, Enum.GetUnderlyingType(type), culture)
+                ),
+                Int128 whole => System.Convert.ChangeType((decimal)whole, type, culture),
+                DateTimeOffset instant when type == typeof(DateTime) => instant.UtcDateTime,
+                string text => System.Convert.ChangeType(text, type, culture),
+                _ => value,
+            }
+        );
+    }
+
     /// <summary>The value of an integer or an enum; null for anything else.</summary>
     public static Int128? IntegerOf(object value) =>
         value switch

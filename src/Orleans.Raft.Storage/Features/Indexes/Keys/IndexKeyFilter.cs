@@ -20,6 +20,9 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
     /// </summary>
     public Func<object?[], bool>? Check { get; private init; }
 
+    /// <summary>The number of leading columns that are fixed.</summary>
+    public int Fixed { get; private init; }
+
     /// <summary>Whether no column is left for a further condition.</summary>
     public bool FixesAll => Fixed == Columns.Count;
 
@@ -32,8 +35,6 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
             );
 
     private ImmutableArray<Branch> Branches { get; init; } = [new([], IndexKeyRange.All)];
-
-    private int Fixed { get; init; }
 
     private bool HasLower { get; init; }
 

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Globalization;
 using System.Text;
 
 namespace Orleans.Raft.Storage.Indexes;
@@ -12,11 +11,13 @@ internal ref struct IndexKeyReader(ReadOnlySpan<byte> indexKey)
     // 255 while inverted bytes are read.
     private byte _mask;
 
+    /// <summary>Whether the last text that was passed over was cut.</summary>
+    public bool EndsCut { get; private set; }
+
     /// <exception cref="InvalidDataException">The bytes are no index key of this column.</exception>
     public object? Read(RaftIndexColumn column)
     {
-        _mask = column.IsDescending ? byte.MaxValue : byte.MinValue;
-        return Next() == IndexKey.Null
+        return !Begin(column.Shape)
             ? null
             : column.Kind switch
             {
@@ -35,6 +36,81 @@ internal ref struct IndexKeyReader(ReadOnlySpan<byte> indexKey)
             };
     }
 
+    /// <summary>Passes over a value, and returns its bytes.</summary>
+    public ReadOnlySpan<byte> Skip(ColumnShape column)
+    {
+        var before = _rest;
+        if (Begin(column))
+        {
+            var length = column.Kind switch
+            {
+                ColumnType.Text or ColumnType.CaselessText => LengthOfText(),
+                ColumnType.Single or ColumnType.Double => sizeof(double),
+                ColumnType.Guid => 16,
+                ColumnType.Decimal => ReadSign().Head == IndexKey.Zero ? 0 : LengthToEnd(),
+                _ => ReadSign().Head - IndexKey.Zero,
+            };
+            _rest = _rest[length..];
+        }
+
+        return before[..^_rest.Length];
+    }
+
+    /// <summary>Begins a value; false if it is null. The method for its type reads the rest.</summary>
+    public bool Begin(ColumnShape column)
+    {
+        _mask = column.IsDescending ? byte.MaxValue : byte.MinValue;
+        return Next() != IndexKey.Null;
+    }
+
+    public Int128 ReadInteger()
+    {
+        var (head, negative) = ReadSign();
+        Int128 magnitude = ReadBytes(head - IndexKey.Zero);
+        return negative ? ~magnitude : magnitude;
+    }
+
+    public double ReadDouble()
+    {
+        var bits = ReadBytes(8);
+        return BitConverter.UInt64BitsToDouble(bits >> 63 == 0 ? ~bits : bits ^ (1ul << 63));
+    }
+
+    /// <summary>Reads a decimal as a whole number, and the number of its digits behind the point.</summary>
+    public (Int128 Digits, int Scale) ReadScaled()
+    {
+        var (head, negative) = ReadSign();
+        if (head == IndexKey.Zero)
+        {
+            return default;
+        }
+
+        var digits = Int128.Zero;
+        var scale = IndexKey.DecimalPoint - head;
+        for (var part = Next(); part != 0; part = Next())
+        {
+            digits = (10 * digits) + (part - 1);
+            scale++;
+        }
+
+        for (; scale < 0; scale++)
+        {
+            digits *= 10;
+        }
+
+        return (negative ? -digits : digits, scale);
+    }
+
+    private int LengthOfText()
+    {
+        var length = LengthToEnd();
+        EndsCut = (_rest[length - 1] ^ _mask) == IndexKey.Cut;
+        return EndsCut ? length + IndexKey.HashBytes : length;
+    }
+
+    // Inverted or not, only the byte that ends a text or a decimal is 0 or 255.
+    private readonly int LengthToEnd() => _rest.IndexOfAny(byte.MinValue, byte.MaxValue) + 1;
+
     private string ReadText()
     {
         var text = Encoding.UTF8.GetString(UntilEnd(out var isCut));
@@ -49,30 +125,10 @@ internal ref struct IndexKeyReader(ReadOnlySpan<byte> indexKey)
         return $"{text.TrimEnd('\uFFFD')}…";
     }
 
-    private Int128 ReadInteger()
-    {
-        var (head, negative) = ReadSign();
-        Int128 magnitude = ReadBytes(head - IndexKey.Zero);
-        return negative ? ~magnitude : magnitude;
-    }
-
-    private double ReadDouble()
-    {
-        var bits = ReadBytes(8);
-        return BitConverter.UInt64BitsToDouble(bits >> 63 == 0 ? ~bits : bits ^ (1ul << 63));
-    }
-
     private decimal ReadDecimal()
     {
-        var (head, negative) = ReadSign();
-        if (head == IndexKey.Zero)
-        {
-            return 0;
-        }
-
-        var text = $"{(negative ? "-" : "")}0.{string.Concat(UntilEnd(out _))}E";
-        var point = (head - IndexKey.DecimalPoint).ToString(CultureInfo.InvariantCulture);
-        return decimal.Parse(text + point, NumberStyles.Float, CultureInfo.InvariantCulture);
+        var (digits, scale) = ReadScaled();
+        return (decimal)digits * new decimal(1, 0, 0, isNegative: false, (byte)scale);
     }
 
     private Guid ReadGuid()

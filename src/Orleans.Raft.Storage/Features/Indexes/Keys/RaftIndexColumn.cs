@@ -4,13 +4,11 @@ using Orleans.Raft.Storage.Indexes;
 
 namespace Orleans.Raft;
 
-/// <summary>A column of an index.</summary>
+/// <summary>A column of an index, or a value that it includes.</summary>
 public sealed class RaftIndexColumn
 {
     private const int MaxNameLength = 60;
     private const int MaxEnumMembers = 256;
-    private const byte Descending = 1;
-    private const byte Collection = 2;
 
     private readonly byte _flags;
 
@@ -22,7 +20,7 @@ public sealed class RaftIndexColumn
         Members = members;
     }
 
-    /// <summary>The column's name, which is taken from the source text of its selector.</summary>
+    /// <summary>The column's name, which is taken from the source text of its selector, or given to <c>Include</c>.</summary>
     public string Name { get; }
 
     /// <summary>
@@ -35,15 +33,21 @@ public sealed class RaftIndexColumn
         : "enum";
 
     /// <summary>Whether greater values come first.</summary>
-    public bool IsDescending => (_flags & Descending) != 0;
+    public bool IsDescending => Shape.IsDescending;
 
     /// <summary>Whether the column has an entry for each member of a collection.</summary>
-    public bool IsCollection => (_flags & Collection) != 0;
+    public bool IsCollection => (_flags & ColumnShape.Collection) != 0;
 
     /// <summary>Whether the column holds text, and compares it without regard to case.</summary>
     public bool IgnoresCase => Kind is ColumnType.CaselessText;
 
     internal ColumnType Kind { get; }
+
+    /// <summary>Whether entries only carry its value, and are not sorted by it.</summary>
+    internal bool IsIncluded => Shape.IsIncluded;
+
+    /// <summary>All that tells how its values are encoded.</summary>
+    internal ColumnShape Shape => new(Kind, _flags);
 
     internal bool IsText => Kind is ColumnType.Text or ColumnType.CaselessText;
 
@@ -72,8 +76,25 @@ public sealed class RaftIndexColumn
         var members = (type.IsEnum ? Enum.GetNames(type) : [])
             .Take(MaxEnumMembers)
             .Select(member => (member, ColumnValues.IntegerOf(Enum.Parse(type, member))!.Value));
-        var flags = (byte)((descending ? Descending : 0) | (each ? Collection : 0));
+        var flags = (byte)((descending ? ColumnShape.Descending : 0) | (each ? ColumnShape.Collection : 0));
         return new RaftIndexColumn(name, kind, flags, [.. members]) { EnumType = type.IsEnum ? type : null };
+    }
+
+    /// <summary>The description of an included value.</summary>
+    /// <exception cref="ArgumentException">The type cannot be included.</exception>
+    internal static RaftIndexColumn OfIncluded(Type type, string name)
+    {
+        type = Nullable.GetUnderlyingType(type) ?? type;
+        if (ColumnValues.KindOf(type) is null or ColumnType.Text)
+        {
+            throw new ArgumentException(
+                $"The value '{name}' has the type {type.Name}, which cannot be included. Select a number, boolean, "
+                    + "enum, Guid, date or time."
+            );
+        }
+
+        var column = Of(type, name, descending: false, each: false);
+        return new(name, column.Kind, ColumnShape.Included, column.Members) { EnumType = column.EnumType };
     }
 
     /// <summary>This column, ignoring case.</summary>
@@ -88,8 +109,7 @@ public sealed class RaftIndexColumn
 
     /// <summary>Whether two lists of columns encode values in the same way. Names do not count.</summary>
     internal static bool AreAlike(IReadOnlyList<RaftIndexColumn> some, IReadOnlyList<RaftIndexColumn> others) =>
-        some.Count == others.Count
-        && some.Zip(others).All(pair => pair.First.Kind == pair.Second.Kind && pair.First._flags == pair.Second._flags);
+        some.Count == others.Count && some.Zip(others).All(static pair => pair.First.Shape == pair.Second.Shape);
 
     /// <summary>The columns as a definition stores them.</summary>
     internal static byte[] Encode(IReadOnlyList<RaftIndexColumn> columns)

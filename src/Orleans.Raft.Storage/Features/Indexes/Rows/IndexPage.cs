@@ -24,6 +24,9 @@ internal enum IndexReadResult : byte
 
     /// <summary>The bytes are no command.</summary>
     Malformed = 6,
+
+    /// <summary>The group can't list the states that have an open transaction, so its entries give no totals.</summary>
+    NeedsStates = 7,
 }
 
 /// <summary>A state in an <see cref="IndexPage"/>.</summary>
@@ -36,7 +39,8 @@ internal sealed record IndexedRecord(ReadOnlyMemory<byte> Position, GrainRecord 
 /// The answer to a command or query for an index, all of it as of one moment. Little-endian: format byte, result byte,
 /// slots (2 + 2), count (4), next (4 + n), the number of definitions (4) and each of them (4 + n), then the records and
 /// the pending ones. Both are a number (4), and of each: position (4 + n), version (20), operation (16), checksum (8),
-/// payload (4 + n), index keys (4 + n), and a byte that is 1 if it is unconfirmed.
+/// payload (4 + n), index keys (4 + n), and a byte that is 1 if it is unconfirmed. A page with totals ends with its
+/// view (16) and them.
 /// </summary>
 /// <param name="Result">What the group has decided.</param>
 /// <param name="Slots">The slots that the group owns, unless the result says that it has none.</param>
@@ -50,6 +54,7 @@ internal sealed record IndexPage(IndexReadResult Result, SlotRange Slots = defau
 
     private const byte Format = StoredTags.StateMessageTags.IndexPage;
     private const int HeaderSize = 2 + (2 * sizeof(ushort)) + (5 * sizeof(int));
+    private const int ViewSize = 16;
     private const int RecordSize = RecordVersion.Size + OperationId.Size + sizeof(ulong) + (3 * sizeof(int)) + 1;
 
     /// <summary>The definitions that were asked for, or that of a command's index, or that of an index that is not ready.</summary>
@@ -58,11 +63,20 @@ internal sealed record IndexPage(IndexReadResult Result, SlotRange Slots = defau
     /// <summary>In the query's order of positions.</summary>
     public IReadOnlyList<IndexedRecord> Records { get; init; } = [];
 
-    /// <summary>All of the group's pending states, whatever the range is.</summary>
+    /// <summary>
+    /// All of the group's pending states, whatever the range is. Beside totals, also the states that those leave out
+    /// because of an open transaction.
+    /// </summary>
     public IReadOnlyList<IndexedRecord> Pending { get; init; } = [];
 
     /// <summary>The number of entries, for <see cref="IndexReadKind.Count"/>.</summary>
     public int Count { get; init; }
+
+    /// <summary>The encoded <see cref="IndexTotals"/>, for <see cref="IndexReadKind.Totals"/>.</summary>
+    public ReadOnlyMemory<byte> Totals { get; init; }
+
+    /// <summary>The view that the replica holds for the rest of those totals; empty if it holds none.</summary>
+    public Guid View { get; init; }
 
     /// <summary>Where the next page begins; empty if this is the last.</summary>
     public ReadOnlyMemory<byte> Next { get; init; }
@@ -86,7 +100,13 @@ internal sealed record IndexPage(IndexReadResult Result, SlotRange Slots = defau
             Records = ReadRecords(ref reader),
             Pending = ReadRecords(ref reader),
         };
-        return reader.IsAtEnd && areKnown && format == Format && result is > 0 and < IndexReadResult.Malformed
+        if (!reader.IsAtEnd)
+        {
+            page = page with { View = reader.Guid(), Totals = reader.Rest() };
+        }
+
+        var isResult = Enum.IsDefined(result) && result is not IndexReadResult.Malformed;
+        return reader.IsAtEnd && areKnown && format == Format && isResult
             ? page
             : throw new RaftException(
                 $"Group {group} answered {bytes.Length} bytes of format {format} with result {(byte)result} to a "
@@ -98,6 +118,7 @@ internal sealed record IndexPage(IndexReadResult Result, SlotRange Slots = defau
     {
         var indexes = Indexes.Select(static index => index.Encode()).ToArray();
         var size = HeaderSize + Next.Length + indexes.Sum(static index => sizeof(int) + index.Length);
+        size += Totals.IsEmpty ? 0 : ViewSize + Totals.Length;
         var bytes = new byte[size + Records.Sum(SizeOf) + Pending.Sum(SizeOf)];
         var writer = new ByteWriter(bytes);
         writer.Byte(Format);
@@ -114,6 +135,12 @@ internal sealed record IndexPage(IndexReadResult Result, SlotRange Slots = defau
 
         Write(ref writer, Records);
         Write(ref writer, Pending);
+        if (!Totals.IsEmpty)
+        {
+            writer.Guid(View);
+            writer.Rest(Totals.Span);
+        }
+
         return bytes;
     }
 

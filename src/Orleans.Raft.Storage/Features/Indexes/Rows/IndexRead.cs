@@ -19,6 +19,9 @@ internal enum IndexReadKind : byte
 
     /// <summary>The records of the index's states from a grain's key on, whatever their entries are.</summary>
     States = 5,
+
+    /// <summary>The <see cref="IndexTotals"/> of the entries in a range of positions.</summary>
+    Totals = 6,
 }
 
 /// <summary>What an <see cref="IndexRead"/> needs beside its rows.</summary>
@@ -49,7 +52,8 @@ internal enum IndexReadFlags : byte
 /// <summary>
 /// A query for the rows of an index. Its answer is an
 /// <see cref="IndexPage"/>. Little-endian: format byte, kind byte, index (8), range (4 + n twice), most rows (4), most
-/// bytes (4), flags byte. A query that is reversed or has parts
+/// bytes (4), flags byte. One for totals continues with the two places of its plan (4 each, -1 for none), the index of
+/// open transactions (8) and the view (16). A query that is reversed or has parts
 /// continues with their number (4) and each of them (4 + n twice).
 /// </summary>
 /// <param name="Kind">What it reads.</param>
@@ -83,6 +87,17 @@ internal readonly record struct IndexRead(
     /// </summary>
     public KeyRange[]? Parts { get; init; }
 
+    /// <summary>What a query for totals adds up.</summary>
+    public TotalsPlan Plan { get; init; }
+
+    /// <summary>
+    /// For the totals of transactional states, the id of the index that lists those with an open transaction; else 0.
+    /// </summary>
+    public ulong OpenTransactions { get; init; }
+
+    /// <summary>The view from which totals are continued; empty at first. With it, a query without a range closes it.</summary>
+    public Guid View { get; init; }
+
     /// <summary>Whether it is encoded with its parts.</summary>
     public bool IsExtended => Parts is not null || Wants(IndexReadFlags.Reversed);
 
@@ -103,6 +118,16 @@ internal readonly record struct IndexRead(
         var index = reader.UInt64();
         var range = new KeyRange(reader.Bytes(), reader.Bytes());
         read = new IndexRead(kind, index, range, reader.Int32(), reader.Int32(), (IndexReadFlags)reader.Byte());
+        if (kind is IndexReadKind.Totals)
+        {
+            read = read with
+            {
+                Plan = new(PlaceOf(reader.Int32()), PlaceOf(reader.Int32())),
+                OpenTransactions = reader.UInt64(),
+                View = reader.Guid(),
+            };
+        }
+
         if (!reader.IsAtEnd)
         {
             var parts = new List<KeyRange>();
@@ -115,7 +140,13 @@ internal readonly record struct IndexRead(
         }
 
         return reader.IsAtEnd && Enum.IsDefined(kind) && read is { MaxRows: > 0, MaxBytes: > 0 };
+
+        static int? PlaceOf(int number) => number < 0 ? null : number;
     }
+
+    /// <summary>Whether an index key with its kind lies in ranges of positions whose bounds are no entries.</summary>
+    public static bool Contains(List<KeyRange> ranges, ReadOnlyMemory<byte> indexKey) =>
+        ranges.Exists(range => new IndexKeyRange(range.From, range.To).Contains(indexKey.Span));
 
     /// <summary>Whether it needs something.</summary>
     public bool Wants(IndexReadFlags flag) => (Flags & flag) != 0;
@@ -163,6 +194,14 @@ internal readonly record struct IndexRead(
         writer.Int32(MaxRows);
         writer.Int32(MaxBytes);
         writer.Byte((byte)Flags);
+        if (Kind is IndexReadKind.Totals)
+        {
+            writer.Int32(Plan.GroupedBy ?? -1);
+            writer.Int32(Plan.Value ?? -1);
+            writer.UInt64(OpenTransactions);
+            writer.Guid(View);
+        }
+
         if (IsExtended)
         {
             writer.Int32(parts.Length);

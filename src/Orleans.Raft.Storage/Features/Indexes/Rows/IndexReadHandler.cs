@@ -14,6 +14,14 @@ internal sealed class IndexReadHandler(StoredGroupConstants storedConstants, IRo
             return null;
         }
 
+        // A view that is held has its own slots, whatever the group owns by now.
+        if (read.Kind is IndexReadKind.Totals)
+        {
+            return IndexViews
+                .Read(rows, read, then => IndexReads.Read(then, storedConstants.Of(then), layout, read))
+                .Encode();
+        }
+
         // Usually from the cache. If the facts change before the answer is complete, SplitMachine repeats the query.
         var owned = new OwnedSlotRows(storedConstants, layout, rows);
 

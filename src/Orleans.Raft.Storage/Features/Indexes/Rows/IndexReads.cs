@@ -50,6 +50,7 @@ internal sealed class IndexReads
             {
                 IndexReadKind.Definitions or IndexReadKind.Definition => reads.PageWith(IndexReadResult.Done),
                 IndexReadKind.States => reads.States(read, layout),
+                IndexReadKind.Totals => reads.Totals(read, page.Pending),
                 IndexReadKind.Entries or IndexReadKind.Count => Entries([reads], read)[0] with
                 {
                     Pending = page.Pending,
@@ -59,7 +60,8 @@ internal sealed class IndexReads
 
     /// <summary>
     /// Reads or counts the entries of several groups, with the query's limits for all of them together. The page is
-    /// null for a group that has applied no command yet, because only its state machine knows its slots.
+    /// null for a group that has applied no command yet, because only its state machine knows its slots. So it is for
+    /// a group whose totals are not complete within those limits, because that needs a view which stays open.
     /// </summary>
     public static IndexPage?[] ReadTogether(GenerationRows[] groups, IndexRead read)
     {
@@ -78,6 +80,12 @@ internal sealed class IndexReads
             }
         }
 
+        if (read.Kind is IndexReadKind.Totals)
+        {
+            TotalTogether(ready, read, pages);
+            return pages;
+        }
+
         foreach (var ((at, _), page) in ready.Zip(Entries([.. ready.Select(static one => one.Reads)], read)))
         {
             pages[at] = page with { Pending = pages[at]!.Pending };
@@ -85,6 +93,23 @@ internal sealed class IndexReads
 
         return pages;
     }
+
+    // Groups have about the same share of a range. So if one has too many entries, the others are not tried.
+    private static void TotalTogether(List<(int At, IndexReads Reads)> groups, IndexRead read, IndexPage?[] pages)
+    {
+        var fits = true;
+        foreach (var (at, reads) in groups)
+        {
+            var page = fits
+                ? reads.Totals(read with { MaxRows = ShareOf(read, groups.Count) }, pages[at]!.Pending)
+                : null;
+            fits = page is { Next.IsEmpty: true };
+            pages[at] = fits ? page : null;
+        }
+    }
+
+    private static int ShareOf(IndexRead read, int groups) =>
+        Math.Min(read.MaxRows, Math.Max(read.MaxRows / Math.Max(groups, 1), LeastCounted));
 
     // Returns the index with a page of the pending states that the query needs, or else null and the refusal.
     private static (IndexReads? Reads, IndexPage Page) Open(
@@ -125,7 +150,7 @@ internal sealed class IndexReads
         var ranges = read.Ranges();
         if (read.Kind is IndexReadKind.Count)
         {
-            var most = Math.Min(read.MaxRows, Math.Max(read.MaxRows / Math.Max(groups.Length, 1), LeastCounted));
+            var most = ShareOf(read, groups.Length);
             return Array.ConvertAll(groups, group => group.Count(group.Positions(ranges, read), most));
         }
 
@@ -243,6 +268,123 @@ internal sealed class IndexReads
         return new IndexPage(IndexReadResult.Done, _owned) { Count = count, Next = next };
     }
 
+    // Adds up the entries, except those of the states that the caller has to judge (docs/safety/indexes.md#aggregates).
+    private IndexPage Totals(IndexRead read, IReadOnlyList<IndexedRecord> pending)
+    {
+        var columns = _index.ColumnShapes;
+        if (read.Plan.GroupedBy >= columns.Length || read.Plan.Value >= columns.Length)
+        {
+            return new IndexPage(IndexReadResult.Malformed);
+        }
+
+        if (FindOpen(read) is not { } open || RecordsOf(open, read) is not { } doubtful)
+        {
+            return PageWith(IndexReadResult.NeedsStates);
+        }
+
+        var totals = new IndexTotals(columns, read.Plan);
+        var next = AddUp(read, open, totals);
+        return new IndexPage(IndexReadResult.Done, _owned)
+        {
+            Totals = totals.Encode(),
+            Pending = [.. pending, .. doubtful],
+            Next = next,
+        };
+    }
+
+    // Returns the position at which a limit has ended it. Nothing here allocates for an entry.
+    private ReadOnlyMemory<byte> AddUp(IndexRead read, HashSet<byte[]> open, IndexTotals totals)
+    {
+        var owners = open.GetAlternateLookup<ReadOnlySpan<byte>>();
+        var seen = 0;
+        foreach (var range in read.Ranges())
+        {
+            var from = IndexRowKeys.At(_index.Id, range.From.Span);
+            foreach (var (key, included) in _rows.ScanBorrowed(from, IndexRowKeys.At(_index.Id, range.To.Span)))
+            {
+                var position = key.Span[IndexRowKeys.HeaderSize..];
+                if (seen++ == read.MaxRows || totals.Bytes >= read.MaxBytes)
+                {
+                    return position.ToArray();
+                }
+
+                var isOpen = open.Count > 0 && owners.Contains(IndexRowKeys.OwnerOf(position));
+                if (!isOpen && _owned.Contains(IndexRowKeys.SlotOf(position)))
+                {
+                    totals.Add(position[1..], included);
+                }
+            }
+        }
+
+        return default;
+    }
+
+    // The states that may have an open transaction, as the ends of their positions; null if they can't be listed. One
+    // that is pending in the index of open transactions may have one too.
+    private HashSet<byte[]>? FindOpen(IndexRead read)
+    {
+        var open = new HashSet<byte[]>(KeyComparer.Instance);
+        if (read.OpenTransactions == 0)
+        {
+            return open;
+        }
+
+        var definition = _rows.Get(IndexRowKeys.DefinitionOf(read.OpenTransactions));
+        if (definition is null || StoredIndex.Decode(definition, _owned) is not { Stage: IndexStage.Ready } index)
+        {
+            return null;
+        }
+
+        var positions = new IndexReads(_rows, _owned, index).Positions([IndexRowKeys.All], default);
+        foreach (var position in positions.Take(IndexPage.MaxPending + 1))
+        {
+            open.Add(IndexRowKeys.OwnerOf(position.Span).ToArray());
+        }
+
+        return open.Count > IndexPage.MaxPending ? null : open;
+    }
+
+    // Those of such states that have an entry in the range; null if they are too large. Only the first page has them.
+    private List<IndexedRecord>? RecordsOf(HashSet<byte[]> open, IndexRead read)
+    {
+        var records = new List<IndexedRecord>();
+        var ranges = read.Ranges();
+        var bytes = 0L;
+        foreach (var owner in read.Wants(IndexReadFlags.Complete) ? open : [])
+        {
+            var grainKey = IndexRowKeys.GrainKeyOf(owner);
+            if (
+                RecordRow.Find(_rows, _index.RowOf(grainKey.Span)) is { } record
+                && IsInRange(StateIndexKeys.Find(record.IndexKeys, _index.Id) ?? default)
+            )
+            {
+                var whole = Wanted(record, grainKey, read with { Flags = IndexReadFlags.Payloads });
+                records.Add(new IndexedRecord(owner, whole with { IndexKeys = default }));
+                bytes += whole.PageBytes;
+            }
+
+            if (bytes > IndexPage.MaxPendingBytes)
+            {
+                return null;
+            }
+        }
+
+        return records;
+
+        bool IsInRange(IndexKeyList indexKeys)
+        {
+            foreach (var indexKey in indexKeys)
+            {
+                if (IndexRead.Contains(ranges, indexKey))
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        }
+    }
+
     // What the query wants of an entry's record; null if the record does not have the entry's index key.
     private GrainRecord? Find(ReadOnlyMemory<byte> position, IndexRead read)
     {
@@ -303,9 +445,10 @@ internal sealed class IndexReads
     private bool HasEntries(GrainRecord record, ReadOnlyMemory<byte> grainKey, ushort slot)
     {
         var indexKeys = StateIndexKeys.Find(record.IndexKeys, _index.Id);
+        var value = IndexRows.ValueOf(indexKeys ?? default);
         foreach (var indexKey in indexKeys ?? default)
         {
-            if (_rows.Get(IndexRowKeys.EntryOf(_index.Id, indexKey.Span, grainKey.Span, slot)) is null)
+            if (!value.SequenceEqual(_rows.Get(IndexRowKeys.EntryOf(_index.Id, indexKey.Span, grainKey.Span, slot))))
             {
                 return false;
             }

@@ -66,6 +66,10 @@ internal static class IndexRowKeys
     public static ReadOnlyMemory<byte> IndexKeyOf(ReadOnlyMemory<byte> position) =>
         position[..^(TrailerSize + GrainKeyLengthOf(position.Span))];
 
+    /// <summary>The end of a position, which all entries of one state have in common.</summary>
+    public static ReadOnlySpan<byte> OwnerOf(ReadOnlySpan<byte> position) =>
+        position[^(TrailerSize + GrainKeyLengthOf(position))..];
+
     /// <summary>The grain's key in a position.</summary>
     public static ReadOnlyMemory<byte> GrainKeyOf(ReadOnlyMemory<byte> position)
     {

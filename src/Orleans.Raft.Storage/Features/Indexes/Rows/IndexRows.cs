@@ -10,7 +10,8 @@ namespace Orleans.Raft.Storage.Indexes;
 /// An index finds states by values that a selector takes from them. Replicas can't run selectors, because they don't
 /// know the states' types, and silos of two deployments may differ. So the writer encodes the values as <b>index keys</b>,
 /// whose bytes sort as the values do, and sends them with the state. The group keeps one row for each index key of each
-/// of its own states, an <b>entry</b>. A query scans a range of entries in every group.
+/// of its own states, an <b>entry</b>. A query scans a range of entries in every group. An entry's row holds the values
+/// that the index <b>includes</b>, so that they can be added up without the state.
 /// </para>
 /// <para>
 /// The state's record lists its index keys, so that the next write knows which entries to delete. A write reads that record
@@ -99,6 +100,10 @@ internal sealed class IndexRows : IWriteEffect
         return isCovered || !command.Reserved.IsEmpty ? indexKeys : default;
     }
 
+    /// <summary>What the rows of a state's entries hold.</summary>
+    public static byte[] ValueOf(IndexKeyList indexKeys) =>
+        indexKeys.Included.IsEmpty ? Marker : indexKeys.Included.ToArray();
+
     /// <summary>Deletes the entries of a state's index keys.</summary>
     public static void Delete(
         IScannedRows rows,
@@ -114,7 +119,7 @@ internal sealed class IndexRows : IWriteEffect
             {
                 rows.Delete(
                     IndexRowKeys.EntryOf(index.Id, indexKey.Span, state.GrainKey.Span, state.Slot),
-                    Marker.Length
+                    Math.Max(Marker.Length, indexKeys.Included.Length)
                 );
             }
         }
@@ -129,11 +134,13 @@ internal sealed class IndexRows : IWriteEffect
         IndexKeyList except = default
     )
     {
+        var value = ValueOf(indexKeys);
+        var keepsValue = indexKeys.Included.Span.SequenceEqual(except.Included.Span);
         foreach (var indexKey in indexKeys)
         {
-            if (!except.Contains(indexKey.Span))
+            if (!keepsValue || !except.Contains(indexKey.Span))
             {
-                rows.Put(IndexRowKeys.EntryOf(index.Id, indexKey.Span, state.GrainKey.Span, state.Slot), Marker);
+                rows.Put(IndexRowKeys.EntryOf(index.Id, indexKey.Span, state.GrainKey.Span, state.Slot), value);
             }
         }
 

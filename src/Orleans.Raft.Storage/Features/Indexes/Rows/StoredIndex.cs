@@ -83,6 +83,13 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     /// <summary>Whether it is declared unique.</summary>
     public bool IsUnique => Shape is [UniqueShape, ..];
 
+    /// <summary>The columns in its shape, and then the included values.</summary>
+    public ColumnShape[] ColumnShapes =>
+        [.. Shape.Skip(1).Chunk(2).Select(static pair => new ColumnShape((ColumnType)pair[0], pair[1]))];
+
+    /// <summary>Whether its entries carry values (docs/safety/indexes.md#included-values).</summary>
+    public bool IncludesValues => Shape is [_, .., _, var flags] && (flags & ColumnShape.Included) != 0;
+
     /// <summary>
     /// Null unless the group guards it as unique (docs/safety/unique.md#guard). The object never changes.
     /// </summary>

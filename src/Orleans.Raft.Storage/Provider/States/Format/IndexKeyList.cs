@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>The first byte of a stored index key.</summary>
@@ -16,10 +18,14 @@ internal enum IndexKeyKind : byte
 /// <summary>
 /// The index keys that one state has in one index, each of which has an entry. Little-endian: of each index key its
 /// length (2), its
-/// <see cref="IndexKeyKind"/> and its values.
+/// <see cref="IndexKeyKind"/> and its values. The values that the index includes come first, in the form of an index
+/// key that begins with 255. No real one does, and replicas that know nothing of such values can store the list.
 /// </summary>
 internal readonly struct IndexKeyList(ReadOnlyMemory<byte> bytes)
 {
+    private const byte IncludedTag = byte.MaxValue;
+    private const int IncludedStart = sizeof(ushort) + 2;
+
     /// <summary>The list of a state that waits for a builder.</summary>
     public static IndexKeyList Waiting { get; } = new(new byte[] { 1, 0, (byte)IndexKeyKind.Waiting });
 
@@ -30,6 +36,27 @@ internal readonly struct IndexKeyList(ReadOnlyMemory<byte> bytes)
 
     /// <summary>Whether it stands in for values that are not known.</summary>
     public bool IsPending => bytes.Span is [_, _, < (byte)IndexKeyKind.Value, ..];
+
+    /// <summary>The encoded values that each of its entries carries; empty if the index includes none.</summary>
+    public ReadOnlyMemory<byte> Included =>
+        bytes.Span is [_, _, (byte)IndexKeyKind.Value, IncludedTag, ..]
+            ? bytes[IncludedStart..(sizeof(ushort) + BinaryPrimitives.ReadUInt16LittleEndian(bytes.Span))]
+            : default;
+
+    /// <summary>The number of its index keys.</summary>
+    public int Count
+    {
+        get
+        {
+            var count = 0;
+            for (var indexKeys = GetEnumerator(); indexKeys.MoveNext(); )
+            {
+                count++;
+            }
+
+            return count;
+        }
+    }
 
     /// <summary>Whether the bytes are such a list.</summary>
     public bool IsWellFormed
@@ -70,7 +97,14 @@ internal readonly struct IndexKeyList(ReadOnlyMemory<byte> bytes)
         return new IndexKeyList(bytes);
     }
 
-    /// <summary>Whether both have the same index keys in the same order.</summary>
+    /// <summary>The same, with the values that each entry carries.</summary>
+    public static IndexKeyList Of(IReadOnlyList<byte[]> values, byte[] included) =>
+        Of([
+            [IncludedTag, .. included],
+            .. values,
+        ]);
+
+    /// <summary>Whether both have the same index keys in the same order, and the same included values.</summary>
     public bool Is(IndexKeyList other) => bytes.Span.SequenceEqual(other.Bytes.Span);
 
     /// <summary>Whether it has an index key.</summary>
@@ -87,7 +121,7 @@ internal readonly struct IndexKeyList(ReadOnlyMemory<byte> bytes)
         return false;
     }
 
-    public Enumerator GetEnumerator() => new(bytes);
+    public Enumerator GetEnumerator() => new(Included.IsEmpty ? bytes : bytes[(IncludedStart + Included.Length)..]);
 
     /// <summary>Gives the index keys, each with its kind.</summary>
     internal struct Enumerator(ReadOnlyMemory<byte> bytes)
