@@ -26,6 +26,8 @@ internal sealed class IndexView(string provider, RaftIndexStatus index, GrainKey
             Form = ColumnText.FormOf(column),
         });
 
+    public IEnumerable<object> Included => index.Included.Select(value => new { value.Name, value.Type });
+
     public TimeSpan? ExpireAfter => index.ExpireAfter;
 
     public string State =>

@@ -63,7 +63,15 @@ internal sealed class IndexRoutes : IAdminRoutes
     private static async Task<object?> CountAsync(AdminCall call)
     {
         var index = await IndexQueryArguments.FindAsync(call);
-        return new { Count = await ReaderOf(call, index).CountAsync(index.QueryOf(call), call.Aborted) };
+        if (call.Optional("sum") is not { } name)
+        {
+            return new { Count = await ReaderOf(call, index).CountAsync(index.QueryOf(call), call.Aborted) };
+        }
+
+        var aggregates = new Aggregates(index.Status.Name, [.. index.Status.Columns, .. index.Status.Included]);
+        var plan = new TotalsPlan(GroupedBy: null, aggregates.PlaceOfNumber(name, result: null));
+        var totals = await ReaderOf(call, index).TotalAsync(index.QueryOf(call), plan, call.Aborted);
+        return new { Count = totals.Whole.Entries, Sum = totals.Whole.SumText };
     }
 
     // Every viewer sees a job, so the grains that it finds are kept apart from its message and its result.

@@ -25,6 +25,7 @@ internal sealed class IndexCommand : IRemoteCommand
     );
     private readonly Option<string> _prefix = Text("--prefix", "The text with which the next column begins.");
     private readonly Option<bool> _count = Flag("--count", "Print only the number of results.");
+    private readonly Option<string> _sum = Text("--sum", "Print only the sum of this column or included value.");
     private readonly Option<bool> _skipFailed = Flag("--skip-failed", "Leave out states on which a selector fails.");
     private readonly Option<ushort> _limit = StateCommand.LimitOption();
 
@@ -39,7 +40,7 @@ internal sealed class IndexCommand : IRemoteCommand
             commands.Make(
                 "query",
                 "Finds states by their content.",
-                [.. one, _equal, _null, _from, _to, _prefix, _count, _skipFailed, _limit],
+                [.. one, _equal, _null, _from, _to, _prefix, _count, _sum, _skipFailed, _limit],
                 QueryAsync
             ),
             commands.Make(
@@ -82,6 +83,7 @@ internal sealed class IndexCommand : IRemoteCommand
             string?[] remarks =
             [
                 index["expireAfter"] is { } span ? $"States expire after {span}." : null,
+                .. index.Items("included").Select(value => $"It includes {Describe(value)}."),
                 index.Is("isDeclared") ? null : "The answering silo does not declare it.",
                 index["reason"]?.ToString(),
                 .. index.Items("failures").Select(failure => $"{failure["grain"]}: {failure["reason"]}"),
@@ -128,6 +130,21 @@ internal sealed class IndexCommand : IRemoteCommand
             ("prefix", session.Get(_prefix)),
             ("skipFailed", session.Get(_skipFailed) ? "true" : null),
         ];
+        if (session.Get(_sum) is { } value)
+        {
+            var answer = await session.Client.GetAsync("indexes/count", [.. query, ("sum", value)]);
+            if (!answer.AsObject().ContainsKey("sum"))
+            {
+                throw new CommandException(
+                    ExitCode.Failed,
+                    "The silo that answered cannot compute sums. Upgrade it, or ask another."
+                );
+            }
+
+            var count = session.Get(_count) ? $"{answer["count"]} " : "";
+            return session.Show(answer, _ => session.Line(count + answer.Text("sum")));
+        }
+
         if (session.Get(_count))
         {
             var answer = await session.Client.GetAsync("indexes/count", query);

@@ -18,7 +18,10 @@ internal sealed class IndexScene : IAsyncDisposable
     {
         var invoices = RaftIndex.For<InvoiceGrain, Invoice>("invoice");
         _byCustomer = invoices.On("by-customer", bill => bill.Customer).ThenByDescending(bill => bill.Issued);
-        _byAmount = invoices.On("by-amount", bill => bill.Day).ThenBy(bill => bill.Amount + Surcharge);
+        _byAmount = invoices
+            .On("by-amount", bill => bill.Day)
+            .ThenBy(bill => bill.Amount + Surcharge)
+            .Include("amount", bill => bill.Amount);
         Admin = new AdminScene(silos: 1, founders: 1, groups: 2, (orleans, _) =>
             orleans.AddRaftGrainStorage("shop", (RaftGrainStorageOptions storage) =>
                 Array.ForEach<RaftIndex>(_hasByAmount ? [_byCustomer, _byAmount] : [_byCustomer], storage.Indexes.Add)

@@ -52,6 +52,7 @@ public sealed class IndexToolTests
         Assert.Equal(["63"], await KeysAsync(scene, "by-customer --equal "));
         Assert.Equal(["64"], await KeysAsync(scene, "by-customer --null 1"));
         Assert.Equal("60", (await scene.ExpectAsync("index query by-customer --prefix al --count")).Output.Trim());
+        Assert.Equal("2048", (await scene.ExpectAsync("index query by-amount --sum amount")).Output.Trim());
         await scene.ExpectAsync("index query by-customer --equal alice --limit 2", 0, "2027-03-01T12:00:00Z");
         await scene.ExpectAsync("index query by-customer --equal bob", 0, "No state matches");
         var odd = await scene.ExpectAsync("index query by-customer --prefix <img", 0, "\\u001b[2J");
@@ -68,6 +69,7 @@ public sealed class IndexToolTests
             ("by-amount --equal monday --equal 1 --equal 2", "more conditions"),
             ("by-amount --prefix Mon", "a prefix needs a column of text"),
             ("by-amount --null 2", "only if those before it have values"),
+            ("by-amount --sum cents", "no single column or included value named 'cents'"),
             ("by-amount --null 3", "from 1 to 2"),
             ("by-amount --version 2", "There is no index 'by-amount' of version 2"),
             ("by-nothing", "There are: 'by-amount'"),
