@@ -91,12 +91,23 @@ internal sealed class BackupContext(
     public Task<bool> WaitAsync(Func<bool> condition, TimeSpan limit, CancellationToken cancellationToken) =>
         Deadline.After(limit, Time).UntilAsync(condition, PollInterval, cancellationToken);
 
+    /// <summary>How long leaders may hold writes, after a number of attempts in which the time may have been too short.</summary>
+    public TimeSpan HoldAfter(int missed) => new Backoff(Options.FirstHold, Options.MaxHold, Factor: 4).After(missed);
+
     /// <summary>
     /// Repeats an attempt until it returns null, with growing pauses, for <see cref="RaftBackupOptions.RetryTimeout"/>.
     /// Returns the last failure.
     /// </summary>
+    public Task<string?> RetryAsync(
+        Func<Task<string?>> attempt,
+        IProgress<RaftBackupProgress>? progress,
+        CancellationToken cancellationToken
+    ) => RetryAsync(attempt, () => HoldAfter(0), progress, cancellationToken);
+
+    /// <summary>The same for attempts that hold writes, for as long as <paramref name="lastHold"/> says.</summary>
     public async Task<string?> RetryAsync(
         Func<Task<string?>> attempt,
+        Func<TimeSpan> lastHold,
         IProgress<RaftBackupProgress>? progress,
         CancellationToken cancellationToken
     )
@@ -112,7 +123,7 @@ internal sealed class BackupContext(
             }
 
             // Writes get at least twice the time for which they were held. Chance keeps two backups from colliding again.
-            var pause = (2 * Options.MaxHold) + (Jitter.After(pauses) * Platform.Current.Random.NextDouble());
+            var pause = (2 * lastHold()) + (Jitter.After(pauses) * Platform.Current.Random.NextDouble());
             if (!await deadline.TryPauseAsync(pause, cancellationToken))
             {
                 return failure;

@@ -203,13 +203,14 @@ internal sealed class BackupRun(
     {
         progress?.Report(new(0, 0, $"Marking one moment in {_groups.Length} groups."));
         BarrierResult? moment = null;
-        var failure = await silo.RetryAsync(TryAsync, progress, cancellationToken);
+        var hold = TimeSpan.Zero;
+        var failure = await silo.RetryAsync(TryAsync, () => hold, progress, cancellationToken);
         return moment
             ?? throw new RaftUnavailableException(
                 $"No backup was taken, because all attempts within {silo.Options.RetryTimeout} to put a barrier entry into all "
-                    + $"groups failed. In the last one, {failure}. Every group needs a leader. If all have one, raise "
-                    + $"{nameof(RaftBackupOptions)}.{nameof(RaftBackupOptions.MaxHold)}, which is "
-                    + $"{silo.Options.MaxHold.TotalMilliseconds} ms."
+                    + $"groups failed. In the last one, {failure}. Every group needs a leader, and the silos must answer "
+                    + $"each other within {nameof(RaftBackupOptions)}.{nameof(RaftBackupOptions.MaxHold)}, which "
+                    + $"is {silo.Options.MaxHold.TotalMilliseconds} ms."
             );
 
         async Task<string?> TryAsync()
@@ -217,13 +218,17 @@ internal sealed class BackupRun(
             // A restore writes only after every silo knows of it, this one included.
             var restore = silo.MetadataStore.Known.Restore;
             RequireNoRestore(restore);
-            var (found, reason) = await TryMarkAsync(cancellationToken);
+            hold = silo.HoldAfter(_barrier.MissedHolds);
+            var (found, reason) = await TryMarkAsync(hold, cancellationToken);
             moment = restore == silo.MetadataStore.Known.Restore ? found : null;
             return moment is null ? reason ?? "a restore has begun" : null;
         }
     }
 
-    private async Task<(BarrierResult? Moment, string? Failure)> TryMarkAsync(CancellationToken cancellationToken)
+    private async Task<(BarrierResult? Moment, string? Failure)> TryMarkAsync(
+        TimeSpan hold,
+        CancellationToken cancellationToken
+    )
     {
         BarrierResult? moment = null;
         string? failure = null;
@@ -243,7 +248,7 @@ internal sealed class BackupRun(
                 return (null, unprepared);
             }
 
-            (moment, failure) = await _barrier.TryAsync(_groups, silo.Options.MaxHold);
+            (moment, failure) = await _barrier.TryAsync(_groups, hold);
             failure ??=
                 await CountMigrationEpochsAsync(cancellationToken) == epochs ? null : "a move has changed its phase";
             failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.BarrierId, cancellationToken);

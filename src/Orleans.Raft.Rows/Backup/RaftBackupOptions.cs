@@ -63,9 +63,12 @@ public sealed class RaftBackupOptions
 
     /// <summary>
     /// The longest time for which leaders hold writes in one attempt to fix a backup's moment, from 1 ms to 1 s. The
-    /// default is 50 ms. It must exceed the round-trip time between the silos.
+    /// default is 1 s. The first attempt gives up after 50 ms, and later ones wait longer if that was too short.
     /// </summary>
-    public TimeSpan MaxHold { get; set; } = TimeSpan.FromMilliseconds(50);
+    public TimeSpan MaxHold { get; set; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>The limit of the first attempt. It is short, so that one silo's brief stall does not hold all writes.</summary>
+    internal TimeSpan FirstHold { get; set; } = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
     /// How long failed attempts to fix a backup's moment are repeated, and how long a restore waits for a silo that does

@@ -216,6 +216,7 @@ internal sealed record Mix
     public void Configure(RaftBackupOptions backups)
     {
         backups.MaxHold = HasLongHolds ? Seconds(1) : Millis(50) + (8 * NetworkLatency);
+        backups.FirstHold = backups.MaxHold;
         (backups.RetryTimeout, backups.Keep, backups.WaitForRestore) = (Seconds(10), 1, WaitsForRestore);
         backups.Interval = Has(Work.ScheduledBackups) ? Seconds(12) : null;
         backups.IncrementInterval = HasIncrements ? Seconds(2) : null;

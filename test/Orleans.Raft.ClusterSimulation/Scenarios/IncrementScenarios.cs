@@ -61,6 +61,25 @@ internal static class IncrementScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task Increments_succeed_with_default_options_while_the_silos_answer_slowly(World world)
+    {
+        using var silos = await StartAsync(world, groups: 1);
+        var monitor = new IncrementMonitor(silos.Cluster);
+        await monitor.NextAsync();
+
+        // Answers are as late as on busy processors, so the first two holds of each increment are too short.
+        silos.Cluster.Network.RoundTrip = Millis(250);
+        for (var increment = 0; increment < 3; increment++)
+        {
+            await silos.WriteAsync(0, increment, "changed");
+            await monitor.NextAsync();
+        }
+
+        silos.Cluster.Network.RoundTrip = null;
+        await monitor.CompareAsync();
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task The_writer_of_an_increment_crashes_at_each_step(World world)
     {
         using var silos = await StartAsync(world);

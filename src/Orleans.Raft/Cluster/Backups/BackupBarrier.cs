@@ -29,6 +29,9 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
     // A silo answers Release when its barrier entries are applied, which may first have to wake hundreds of groups.
     private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(15);
 
+    /// <summary>The attempts that have failed although every group had a leader, as when a hold was too short.</summary>
+    public int MissedHolds { get; private set; }
+
     /// <summary>Makes one attempt. Returns the moment, or why there is none.</summary>
     public async Task<(BarrierResult? Moment, string? Failure)> TryAsync(
         IReadOnlyCollection<RaftGroupId> groups,
@@ -37,8 +40,13 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
     {
         var barrierId = Platform.Current.NewGuid();
         var (leading, leaderless) = await PrepareAsync(barrierId, groups);
-        var failure = leaderless.Count > 0 ? $"no leader has answered for {Describe(leaderless)}" : null;
-        failure ??= await HoldAsync(barrierId, leading, maxHold);
+        if (leaderless.Count > 0)
+        {
+            Keep(barrierId, []);
+            return (null, $"no leader has answered for {Describe(leaderless)}");
+        }
+
+        var failure = await HoldAsync(barrierId, leading, maxHold);
         if (failure is null)
         {
             var now = time.GetUtcNow();
@@ -63,6 +71,7 @@ internal sealed class BackupBarrier(PeerClient peers, Func<IEnumerable<string>> 
             failure = FailureOf(answers) ?? $"the leader has changed or is stalled in {Describe(unmarked)}";
         }
 
+        MissedHolds++;
         Keep(barrierId, []);
         return (null, failure);
     }
