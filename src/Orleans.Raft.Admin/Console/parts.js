@@ -71,6 +71,31 @@ export function toast(text) {
 
 export const closeDialog = () => document.getElementById('dialog').close();
 
+/** A dialog that only says something, such as why an action is refused. Returns a function that tells whether it is still shown. */
+export function inform(title, text) {
+  const dialog = document.getElementById('dialog');
+  const paragraph = h('p', { role: 'status' }, withCommands(text));
+  dialog.replaceChildren(h('form', h('h2', { id: 'dialog-title' }, title), paragraph,
+    h('div.actions', h('button', { type: 'button', autofocus: true, onclick: closeDialog }, 'Close'))));
+  dialog.showModal();
+  return () => dialog.open && paragraph.isConnected;
+}
+
+/** Asks the silo what an action would do. It shows a refusal, or else the confirmation that describe(answer) returns. */
+export async function confirmPlan(view, title, route, describe) {
+  const isShown = inform(title, 'Checking what would happen…');
+  const [{ value, reason }] = await Promise.allSettled([get(route)]);
+  if (!isShown()) {
+    return;
+  }
+  closeDialog();
+  if (reason) {
+    inform(title, reason.message);
+  } else {
+    confirm(view, { title, ...describe(value) });
+  }
+}
+
 /** Asks for a job until it has ended, or until isOver(job). */
 export async function followJob(job, isOver) {
   while (job.state === 'running' && !isOver(job)) {

@@ -53,6 +53,7 @@ export const groupColumns = [
 ];
 
 const aftermath = ({ kind }) => kind === 'restore' ? 'If it has begun to write, grains are rejected until you run it again.'
+  : kind === 'silo-drain' ? 'If the silo was a holder, it becomes one again, and keeps the replicas that no other silo has taken over.'
   : kind.startsWith('index-') ? 'A build continues, and a drop must be repeated.'
   : kind.startsWith('backup-') ? 'Complete backups are not affected.' : 'Moves and splits that it has already requested continue.';
 

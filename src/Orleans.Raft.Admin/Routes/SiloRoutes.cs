@@ -14,6 +14,7 @@ internal sealed class SiloRoutes : IAdminRoutes
             AdminRoute.Get("links", async call => new { Links = await call.Silo.Status.ReadLinksAsync() }),
             AdminRoute.Get("silos/{silo}", async call => await ReadAsync(call)),
             AdminRoute.Get("silos/{silo}/checks", CheckAsync),
+            AdminRoute.Get("silos/{silo}/addition", PreviewAdditionAsync),
             AdminRoute.Get("silos/{silo}/removal", PreviewRemovalAsync),
             AdminRoute.Post("silos/{silo}/add", AddAsync),
             AdminRoute.Post("silos/{silo}/drain", DrainAsync),
@@ -30,6 +31,9 @@ internal sealed class SiloRoutes : IAdminRoutes
         var checks = await Task.WhenAll(management.CheckCanStopAsync(silo), management.CheckRemovableAsync(silo));
         return new { CanStop = checks[0], CanRemove = checks[1] };
     }
+
+    private static async Task<object?> PreviewAdditionAsync(AdminCall call) =>
+        new { Effect = await call.Silo.Status.ForecastAdditionAsync(call.Required("silo"), call.Aborted) };
 
     private static async Task<object?> AddAsync(AdminCall call)
     {
@@ -72,9 +76,34 @@ internal sealed class SiloRoutes : IAdminRoutes
         await admin.Local.Opened.Requests.DrainAsync(silo.Name, acceptedLoss, CancellationToken.None);
         return call.StartJob("silo-drain", $"Drain the silo {silo.Name}", async job =>
         {
-            await WaitUntilEmptyAsync(admin, silo.Name, job);
+            try
+            {
+                await WaitUntilEmptyAsync(admin, silo.Name, job);
+            }
+            catch (OperationCanceledException) when (job.IsCancelledByCaller)
+            {
+                job.Aftermath = await CancelDrainAsync(admin, silo.Name);
+                throw;
+            }
+
             job.Conclude($"{silo.Name} holds no replicas.{(silo.IsVoter ? " It is still a voter." : "")}");
         });
+    }
+
+    // Returns what has become of the drain.
+    private static async Task<string> CancelDrainAsync(AdminSilo admin, string name)
+    {
+        try
+        {
+            return await admin.Local.Opened.Requests.TryCancelDrainAsync(name, CancellationToken.None)
+                ? $"{name} is a holder again, and keeps the replicas that no other silo had taken over."
+                : $"{name} is no drained holder, so nothing was taken back.";
+        }
+        catch (Exception exception) when (exception is RaftException or OutcomeUnknownException)
+        {
+            return $"The drain may continue until you add {name} again, because taking it back has failed: "
+                + exception.Message;
+        }
     }
 
     // Replicas move only while their groups have a majority.
@@ -170,6 +199,20 @@ internal sealed class SiloRoutes : IAdminRoutes
             // A silo that is no longer listed has been forgotten, which happens only to empty ones.
             var silo = (await admin.Management.GetSilosAsync()).FirstOrDefault(one => one.Silo == name);
             var left = silo is null ? 0 : silo.Replicas ?? 1;
-            return (left, $"Moving {MessageText.Count(left, "replica")} away from {name}.");
+
+            // This silo's copy of the catalog may not have the drain yet.
+            var raft = admin.Local.Opened;
+            if (
+                silo is { IsHolder: true }
+                && (await raft.Control.ReadAsync(job.Token)).BindingOf(name) is { IsRetired: false }
+            )
+            {
+                throw new AdminException(409, $"{name} was added again, so it keeps its replicas.");
+            }
+
+            var replicas = MessageText.Count(left, "replica");
+            return raft.Requests.WhyNotLeaving(name) is { } obstacle
+                ? (left, $"{name} still has {replicas}, and can't give all of them up while {obstacle}.")
+                : (left, $"Moving {replicas} away from {name}.");
         });
 }

@@ -76,15 +76,18 @@ internal sealed class ClusterReader(AdminSilo silo)
     }
 
     /// <exception cref="AdminException">There is no such silo.</exception>
-    public async Task<SiloView> ReadSiloAsync(string name, CancellationToken cancellationToken)
+    public async Task<SiloView> ReadSiloAsync(string name, CancellationToken cancellationToken) =>
+        FindSilo((await ReadStartedAsync("", cancellationToken)).Silos, name);
+
+    /// <summary>What adding a silo would do. It throws what that request would throw.</summary>
+    public async Task<string> ForecastAdditionAsync(string name, CancellationToken cancellationToken)
     {
         var silos = (await ReadStartedAsync("", cancellationToken)).Silos;
-        return Array.Find(silos, one => one.Name == name)
-            ?? throw new AdminException(
-                404,
-                $"There is no silo '{name}'. A new silo must be started first, and names are case-sensitive. The silos "
-                    + $"are {string.Join(", ", silos.Select(one => one.Name))}."
-            );
+        var added = FindSilo(silos, name);
+        await RequireCatalogAsync(cancellationToken);
+        var catalog = await silo.Local.Opened.Control.ReadAsync(cancellationToken);
+        var after = silo.Local.Opened.Requests.PreviewAdmit(catalog, name);
+        return new SiloForecast(catalog, after, silos).DescribeAddition(added);
     }
 
     /// <summary>The links of each silo that answers.</summary>
@@ -178,6 +181,14 @@ internal sealed class ClusterReader(AdminSilo silo)
         ImmutableArray<RaftGroupId> IdsOf(Func<GroupView, bool> isChosen) =>
             [.. groups.Where(isChosen).Select(group => new RaftGroupId(group.Family, group.Index))];
     }
+
+    private static SiloView FindSilo(SiloView[] silos, string name) =>
+        Array.Find(silos, one => one.Name == name)
+        ?? throw new AdminException(
+            404,
+            $"There is no silo '{name}'. A new silo must be started first, and names are case-sensitive. The silos "
+                + $"are {string.Join(", ", silos.Select(one => one.Name))}."
+        );
 
     private AdminException NotFound(string what)
     {
@@ -343,13 +354,28 @@ internal sealed class ClusterReader(AdminSilo silo)
         [
             .. from one in silos
             let absence = comings.Absent.GetValueOrDefault(one.Name)
-            select ReplacementForecast.Complete(one, absence, silos, groups, settings, now) with
-            {
-                DrainEffect = DrainForecast.Describe(one, silos, groups),
-                DrainLoss = DrainForecast.CountLoss(one, silos, groups),
-                IsDrained = silo.Local.Opened.Catalog.Current?.BindingOf(one.Name)?.AwaitsRemoval is true,
-            },
+            select WithDrain(ReplacementForecast.Complete(one, absence, silos, groups, settings, now), silos),
         ];
+    }
+
+    private SiloView WithDrain(SiloView one, SiloView[] silos)
+    {
+        if (silo.Local.Opened.Catalog.Current is not { } catalog)
+        {
+            return one;
+        }
+
+        one = one with { IsDrained = catalog.BindingOf(one.Name)?.AwaitsRemoval is true };
+        try
+        {
+            var (after, loss) = silo.Local.Opened.Requests.PreviewRetire(catalog, one.Name);
+            var effect = new SiloForecast(catalog, after, silos).DescribeDrain(one);
+            return one with { DrainEffect = effect, DrainLoss = loss };
+        }
+        catch (RaftException refusal)
+        {
+            return one with { DrainEffect = refusal.Message, IsDrainRefused = true };
+        }
     }
 
     // Membership does not show a silo that waits for the membership table, and the catalog of such a silo may lack

@@ -15,6 +15,9 @@ internal sealed record GroupCounts(
     /// <summary>In the whole cluster, the under-replicated groups that have fewer replicas than are due.</summary>
     public int FewerThanConfigured { get; init; }
 
+    /// <summary>The groups that have only one replica.</summary>
+    public int SingleCopy { get; init; }
+
     public static GroupCounts Of(IReadOnlyCollection<GroupView> groups)
     {
         var by = groups.ToLookup(group => group.Health);
@@ -25,7 +28,10 @@ internal sealed record GroupCounts(
             by[GroupHealth.UnderReplicated].Count(),
             by[GroupHealth.Electing].Count(),
             by[GroupHealth.Unavailable].Count()
-        );
+        )
+        {
+            SingleCopy = groups.Count(group => group.Replicas.Length == 1),
+        };
     }
 }
 

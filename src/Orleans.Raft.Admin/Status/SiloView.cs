@@ -48,6 +48,9 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
     /// <summary>What draining the silo would do, to show before asking for confirmation.</summary>
     public string DrainEffect { get; init; } = "";
 
+    /// <summary>A drain would be refused now, and <see cref="DrainEffect"/> says why.</summary>
+    public bool IsDrainRefused { get; init; }
+
     /// <summary>How many groups that may leave with fewer copies than configured.</summary>
     public int DrainLoss { get; init; }
 

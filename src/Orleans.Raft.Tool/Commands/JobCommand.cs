@@ -21,7 +21,7 @@ internal sealed class JobCommand : IRemoteCommand
             ),
             commands.Make(
                 "cancel",
-                "Stops a job. Moves that it has already requested continue.",
+                "Stops a job. A holder's drain is taken back, and other moves that were already requested continue.",
                 [_id],
                 async session =>
                     session.Show(await session.Client.PostAsync($"jobs/{session.Segment(_id)}/cancel"), job =>

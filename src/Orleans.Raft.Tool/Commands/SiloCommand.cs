@@ -52,9 +52,9 @@ internal sealed class SiloCommand : IRemoteCommand
             ),
             commands.Make(
                 "add",
-                "Makes a running silo a holder, and gives it its share of the replicas.",
+                "Makes a running silo a holder, and gives it its share of the replicas. It also takes a drain back.",
                 [_silo, commands.NoWait],
-                session => session.RunJobAsync(session.Client.PostAsync($"{Route(session)}/add"))
+                AddAsync
             ),
             commands.Make(
                 "drain",
@@ -84,9 +84,21 @@ internal sealed class SiloCommand : IRemoteCommand
 
     private string Route(Session session) => $"silos/{session.Segment(_silo)}";
 
+    private async Task<int> AddAsync(Session session)
+    {
+        session.Note((await session.Client.GetAsync($"{Route(session)}/addition")).Text("effect"));
+        return await session.RunJobAsync(session.Client.PostAsync($"{Route(session)}/add"));
+    }
+
     private async Task<int> DrainAsync(Session session)
     {
-        await session.ConfirmAsync((await session.Client.GetAsync(Route(session))).Text("drainEffect"));
+        var silo = await session.Client.GetAsync(Route(session));
+        if (silo.Is("isDrainRefused"))
+        {
+            throw new CommandException(ExitCode.Failed, silo.Text("drainEffect"));
+        }
+
+        await session.ConfirmAsync(silo.Text("drainEffect"));
         return await session.RunJobAsync(
             session.Client.PostAsync($"{Route(session)}/drain", ("acceptLoss", session.Get(_acceptLoss)))
         );

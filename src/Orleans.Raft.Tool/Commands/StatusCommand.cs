@@ -123,6 +123,7 @@ internal sealed class StatusCommand : IRemoteCommand
                             ? $"{few} with fewer copies than configured, "
                             : ""
                     )
+                    + (groups.Number("singleCopy") is > 0 and var single ? $"{single} with a single copy, " : "")
                     + $"{groups["unavailable"]} unavailable, {groups["moving"]} moving"
         );
         if (disk is not null)

@@ -85,7 +85,7 @@ internal sealed partial class RaftSilo
         Roster = new SiloRoster(settings, Record, Catalog, members, Peers);
         Survey = new ReplicaSurvey(settings, Catalog, groups, Roster, members, Peers);
         Autopilot = new Autopilot(settings, Control, Survey, progress);
-        Requests = new ClusterRequests(settings, finder, Control, Catalog, Roster, members, Peers);
+        Requests = new ClusterRequests(settings, finder, Control, Catalog, Roster, members, Peers, Survey);
         Join = new ClusterJoin(settings, store, Record, members, Peers, progress);
         Introduction = new StoreRegistration(
             settings,

@@ -68,6 +68,7 @@ public sealed partial class ConsoleTests
         await WaitAsync(browser, "#verdict p b", "Reads and writes succeed without s4.");
         await browser.PressAsync("#verdict summary", Enter);
         await browser.PressAsync("#verdict button.risky", Enter);
+        await WaitAsync(browser, "dialog[open]", "When the job has succeeded");
         await browser.TypeAsync("dialog input", "s4" + Enter);
         await WaitAsync(browser, "#verdict", "is healthy");
     }

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging.Abstractions;
 using Orleans.Raft.Admin;
 using Orleans.Raft.Tool;
+using Orleans.Raft.Wire;
 using Xunit;
 
 namespace Orleans.Raft.Cluster.Tests.Admin;
@@ -174,13 +175,22 @@ public sealed class JudgementTests
     [Fact]
     public void The_forecast_of_a_drain_does_not_warn_of_a_replica_that_is_leaving_already()
     {
-        var silo = new SiloView("s0", SiloState.Live, null, 0, 1, "");
-        var replica = new RaftReplicaStatus("s0", 0, RaftReplicaRole.Leader, "", 0, 0, 0, true);
-        var status = new RaftGroupStatus("g", 0, "s0", 1, 0, 0, [replica]);
-        Assert.Contains("Warning", Describe([]), StringComparison.Ordinal);
-        Assert.Equal("s0 has 1 replica. It is already giving up 1 replica.", Describe([0]));
+        var silo = new SiloView("s1", SiloState.Live, null, 0, 1, "");
+        SiloBinding[] founders = [Founder(1), Founder(2)];
+        var before = new MetaMachine(new Genesis(Guid.NewGuid(), [.. founders])).Catalog;
+        var after = before;
+        Assert.Null(CatalogMoves.TryMove(ref after, new PlacementChange(CatalogGroups.MetaId, [], ["s1"])));
+        Assert.Equal(
+            "s1 has 1 replica. Warning: 1 replica will be deleted, and no silo gets a copy instead. "
+                + "1 group will have a single copy, on s2.",
+            new SiloForecast(before, after, [silo]).DescribeDrain(silo)
+        );
+        Assert.Equal(
+            "s1 has 1 replica. It is already giving up 1 replica.",
+            new SiloForecast(after, after, [silo]).DescribeDrain(silo)
+        );
 
-        string Describe(long[] leaving) => DrainForecast.Describe(silo, [silo], [GroupView.Of(status, leaving, false)]);
+        static SiloBinding Founder(int number) => new(new(number), $"s{number}", Guid.NewGuid(), 0, default);
     }
 
     [Fact]

@@ -22,7 +22,7 @@ public sealed class OperatorTests
         );
         await scene.ExpectAsync("silo can-stop s2", 0, "s2");
         await scene.ExpectAsync("silo can-remove s2", 1, "replicas");
-        await scene.ExpectAsync("silo drain s2", 1, "will have one copy fewer", input: "no\n");
+        await scene.ExpectAsync("silo drain s2", 1, "6 groups will have 2 copies, on s1, s3.", input: "no\n");
         await scene.ExpectAsync("group transfer shop/1 --to s3", 0, "s3 now leads shop/1");
         await scene.ExpectAsync("group show shop/9", 1, "shop/0 to shop/3");
         await scene.ExpectAsync("silo add s4", 1, "must be started first");

@@ -61,6 +61,9 @@ const ports = view => view.status.ports?.isOpen && card('Open ports', h('p.padde
 
 const activations = view => view.status.activations && card('Single activation', h('p.padded', view.status.activations));
 
+const singleCopies = ({ singleCopy }) => singleCopy > 0 && h('p.notice.warn',
+  `${count(singleCopy, 'group')} ${singleCopy > 1 ? 'have' : 'has'} a single copy. If its silo loses the disk, only a backup has that data.`);
+
 const pause = view => view.status.autopilotPausedUntil && card('The autopilot is paused',
   h('p.padded', `It repairs and moves nothing until ${date(view.status.autopilotPausedUntil)}.`), resumeButton(view));
 
@@ -94,6 +97,7 @@ export default {
   load,
   render: (data, view) => [
     verdict(view),
+    h('div', singleCopies(view.status.groups)),
     h('div', ports(view)),
     h('div', upgrade(view)),
     h('div', activations(view)),

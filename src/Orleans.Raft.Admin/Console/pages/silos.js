@@ -2,7 +2,7 @@ import { h } from '../dom.js';
 import { get, post, siloRoute } from '../api.js';
 import { bytes, count, date, number } from '../format.js';
 import { lastHour, loadHistory, siloCharts } from '../history.js';
-import { action, badge, card, confirm, empty, facts, heading, href, siloLink, table } from '../parts.js';
+import { action, badge, card, confirm, confirmPlan, empty, facts, heading, href, inform, siloLink, table } from '../parts.js';
 import { diskUse, recentJobs, roles, siloState, siloTable } from '../tables.js';
 
 async function load({ parameters: { name } }) {
@@ -21,16 +21,13 @@ const nonVoters = view => view.status.silos.filter(silo => silo.state === 'live'
 
 const noDrainNeeded = 'A restart or short maintenance needs no drain: stop the silo, and start it again with its data directory.';
 
-export const add = (view, silo) => confirm(view, {
-  title: silo.isHolder ? `Give ${silo.name} its share?` : `Add ${silo.name}?`,
-  text: silo.isHolder
-    ? `${silo.name} receives replicas from the silos that have the most, if it has fewer than its share.`
-    : `${silo.name} becomes a holder and receives its share of the replicas. Its data directory must be on a persistent volume.`,
+export const add = (view, silo) => confirmPlan(view, silo.isHolder ? `Give ${silo.name} its share?` : `Add ${silo.name}?`, `${siloRoute(silo.name)}/addition`, ({ effect }) => ({
+  text: effect,
   verb: silo.isHolder ? 'Rebalance' : 'Add',
   run: () => post(`${siloRoute(silo.name)}/add`),
-});
+}));
 
-export const drain = (view, silo) => confirm(view, {
+export const drain = (view, silo) => silo.isDrainRefused ? inform(`${silo.name} can't be drained now`, silo.drainEffect) : confirm(view, {
   title: `Drain ${silo.name}?`,
   text: [silo.drainEffect, noDrainNeeded],
   phrase: silo.drainLoss > 0 ? `lose ${silo.drainLoss} ${silo.drainLoss > 1 ? 'copies' : 'copy'}` : silo.name,
@@ -39,18 +36,13 @@ export const drain = (view, silo) => confirm(view, {
   run: () => post(`${siloRoute(silo.name)}/drain`, { acceptLoss: silo.drainLoss }),
 });
 
-export const remove = (view, silo) => confirm(view, {
-  title: `Remove ${silo.name}?`,
-  text: [
-    silo.drainEffect,
-    silo.isVoter ? 'It is a voter, so a spare takes its vote: a running silo without a vote, whose Voters setting lists itself.' : [],
-    'When the job has succeeded, you can shut the silo down for good.',
-  ].flat(),
+export const remove = (view, silo) => confirmPlan(view, `Remove ${silo.name}?`, `${siloRoute(silo.name)}/removal`, ({ effect, successor }) => ({
+  text: [effect, 'When the job has succeeded, you can shut the silo down for good.'],
   phrase: silo.name,
   verb: 'Remove',
   isDangerous: true,
-  run: () => post(`${siloRoute(silo.name)}/remove`),
-});
+  run: () => post(`${siloRoute(silo.name)}/remove`, successor ? { successor } : {}),
+}));
 
 const replaceVoter = (view, voter) => confirm(view, {
   title: `Replace the voter ${voter.name}?`,

@@ -78,7 +78,16 @@ internal sealed class MissingCopies
 
     private static string Describe(Lack[] lacks) =>
         $"{MessageText.Count(lacks.Length, "group")} {(lacks is [_] ? "has" : "have")} fewer copies than configured, "
-        + $"{lacks[0].Placement.Group} only on {string.Join(", ", lacks[0].Placement.Staying().Select(static one => one.Silo))}";
+        + DescribePlaces(lacks[0].Placement);
+
+    // A replica that is leaving still has the data, and the majority may need it.
+    private static string DescribePlaces(GroupPlacement placement)
+    {
+        string[] staying = [.. placement.Staying().Select(static one => one.Silo)];
+        string[] leaving = [.. placement.Replicas.Select(static one => one.Silo).Except(staying)];
+        var places = $"{placement.Group} only on {string.Join(", ", staying)}";
+        return leaving is [] ? places : $"{places} once it has left {string.Join(", ", leaving)}";
+    }
 
     private static IEnumerable<Finding> OfFreeSilos(Lack[] lacks, string[] silos, string remark)
     {

@@ -16,6 +16,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="roster">Knows which silos are holders.</param>
 /// <param name="members">Knows which silos run.</param>
 /// <param name="peers">Fetches the replicas' state.</param>
+/// <param name="survey">Knows which silos answer, and which replicas vote.</param>
 internal sealed partial class ClusterRequests(
     RaftSiloSettings settings,
     GroupFinder finder,
@@ -23,7 +24,8 @@ internal sealed partial class ClusterRequests(
     CatalogView catalogs,
     SiloRoster roster,
     IClusterMembers members,
-    PeerClient peers
+    PeerClient peers,
+    ReplicaSurvey survey
 )
 {
     private const int MostDescribed = 8;
@@ -42,14 +44,53 @@ internal sealed partial class ClusterRequests(
     /// <summary>How many replicas a family's groups should have, as this silo is configured.</summary>
     public int FactorOf(string family) => settings.Families.GetValueOrDefault(family)?.ReplicationFactor ?? 0;
 
-    /// <summary>Takes a silo into service and makes it a holder. Returns how many replicas it will be given.</summary>
+    /// <summary>
+    /// Takes a silo into service and makes it a holder, which ends its drain. Returns how many replicas it will be given
+    /// beyond those that it keeps.
+    /// </summary>
     public async Task<int> AdmitAsync(string silo, CancellationToken cancellationToken)
     {
-        var (_, request) = await StoreAsync(
-            catalog => new() { Changes = ClusterPlanner.Admit(catalog, silo, FactorOf, settings.Errors), Admit = silo },
-            cancellationToken
-        );
+        await survey.ObserveAsync(cancellationToken);
+        var (_, request) = await StoreAsync(catalog => Admit(catalog, silo), cancellationToken);
         return request.Changes.Length;
+    }
+
+    /// <summary>Makes a drained holder a holder again. False for any other silo, whose replicas continue to leave.</summary>
+    public async Task<bool> TryCancelDrainAsync(string silo, CancellationToken cancellationToken)
+    {
+        await survey.ObserveAsync(cancellationToken);
+        var (_, request) = await StoreAsync(catalog => CancelDrain(catalog, silo), cancellationToken);
+        return request.Admit.Length > 0;
+    }
+
+    /// <summary>The catalog as adding a silo would leave it. It throws what that request would throw.</summary>
+    public Catalog PreviewAdmit(Catalog catalog, string silo) => After(catalog, StepsOf(Admit(catalog, silo)));
+
+    /// <summary>Likewise for a drain or a removal, with the number of groups that would have too few copies.</summary>
+    public (Catalog After, int Loss) PreviewRetire(Catalog catalog, string silo)
+    {
+        var changes = Retire(catalog, silo);
+        return (After(catalog, StepsOf(new() { Changes = changes })), CountLoss(catalog, changes));
+    }
+
+    /// <summary>Which silos are down that a silo's leaving replicas wait for, as a clause; null if there are none.</summary>
+    public string? WhyNotLeaving(string silo)
+    {
+        if (catalogs.Current is not { } catalog)
+        {
+            return null;
+        }
+
+        var awaited = new ObservedCluster(catalog, survey.Seen)
+            .Groups.Where(group => group.Placement.IsOn(silo))
+            .SelectMany(group =>
+                ClusterPlanner.FindAwaited(
+                    [.. group.Staying.Select(static one => one.Name)],
+                    group.Replicas.Where(static one => one.IsComing).Select(static one => one.Silo.Name),
+                    IsDown
+                )
+            );
+        return awaited.Distinct().ToArray() is [_, ..] down ? DescribeDown(down) : null;
     }
 
     /// <summary>Takes a silo out of service for good. Returns how many replicas it will lose.</summary>
@@ -76,6 +117,7 @@ internal sealed partial class ClusterRequests(
     // The accepted loss is null for a removal.
     private async Task<int> RetireAsync(string silo, int? acceptedLoss, CancellationToken cancellationToken)
     {
+        await survey.ObserveAsync(cancellationToken);
         var (catalog, request) = await StoreAsync(
             // A silo that has left and was forgotten is out of service already.
             catalog =>
@@ -97,6 +139,7 @@ internal sealed partial class ClusterRequests(
     /// <summary>Throws what a removal would throw now, and changes nothing.</summary>
     public async Task CheckRetireAsync(string silo, CancellationToken cancellationToken)
     {
+        await survey.ObserveAsync(cancellationToken);
         var catalog = await roster.WithHolderSettingsAsync(await control.ReadAsync(cancellationToken));
         if (catalog.BindingOf(silo) is not null)
         {
@@ -178,8 +221,8 @@ internal sealed partial class ClusterRequests(
     }
 
     // Plans a request from the current catalog and stores it; returns both.
-    private Task<(Catalog Catalog, MetaCommand.Move Request)> StoreAsync(
-        Func<Catalog, MetaCommand.Move> plan,
+    private Task<(Catalog Catalog, Request Request)> StoreAsync(
+        Func<Catalog, Request> plan,
         CancellationToken cancellationToken,
         bool isDrain = false
     )
@@ -192,7 +235,7 @@ internal sealed partial class ClusterRequests(
             cancellationToken
         );
 
-        async ValueTask<CatalogPlan<(Catalog, MetaCommand.Move)>> PlanAsync(Catalog decided)
+        async ValueTask<CatalogPlan<(Catalog, Request)>> PlanAsync(Catalog decided)
         {
             var catalog = await roster.WithHolderSettingsAsync(decided);
             var request = plan(catalog);
@@ -201,8 +244,13 @@ internal sealed partial class ClusterRequests(
         }
     }
 
-    private static IEnumerable<CatalogStep> StepsOf(MetaCommand.Move request)
+    private static IEnumerable<CatalogStep> StepsOf(Request request)
     {
+        foreach (var step in request.TakeBack)
+        {
+            yield return step;
+        }
+
         foreach (var change in request.Changes)
         {
             yield return new CatalogStep.Move(change);
@@ -236,14 +284,25 @@ internal sealed partial class ClusterRequests(
                 .Select(static same => $"; {(same.Count() > 1 ? "each of " : "")}{MessageText.List(same)} {same.Key}")
         );
 
+    private static string DescribeKept(ImmutableArray<CatalogStep> steps) =>
+        steps.OfType<CatalogStep.Keep>().Select(static keep => keep.Group).ToArray() is [_, ..] groups
+            ? $"; it stays in {MessageText.List(groups)}"
+            : "";
+
     // What the planner and its list of events learn of a request.
-    private CatalogStep[] RecordsOf(Catalog catalog, MetaCommand.Move request, bool isDrain) =>
+    private CatalogStep[] RecordsOf(Catalog catalog, Request request, bool isDrain) =>
         request switch
         {
             { Admit: { Length: > 0 } silo } =>
             [
                 Record(
-                    new(StepKind.Request, $"an operator has added {silo}{Describe(request.Changes)}") { Silo = silo }
+                    new(
+                        StepKind.Request,
+                        $"an operator has added {silo}{DescribeKept(request.TakeBack)}{Describe(request.Changes)}"
+                    )
+                    {
+                        Silo = silo,
+                    }
                 ),
             ],
             { Retire: { Length: > 0 } silo } =>
@@ -318,11 +377,7 @@ internal sealed partial class ClusterRequests(
     private ImmutableArray<PlacementChange> RetireWithin(Catalog catalog, string silo, int? acceptedLoss)
     {
         var changes = Retire(catalog, silo);
-        var loss = changes.Count(change =>
-            change.Add.IsEmpty
-            && catalog.PlacementOf(change.Group)!.Staying().Count()
-                <= ClusterPlanner.ConfiguredFor(catalog, change.Group, FactorOf)
-        );
+        var loss = CountLoss(catalog, changes);
         return loss > acceptedLoss
             ? throw settings.Errors.Refused(
                 $"No silo can take the replicas of {silo}, so {MessageText.Count(loss, "group")} would have fewer copies than "
@@ -332,8 +387,71 @@ internal sealed partial class ClusterRequests(
             : changes;
     }
 
-    private ImmutableArray<PlacementChange> Retire(Catalog catalog, string silo) =>
-        ClusterPlanner.Retire(catalog, silo, members.IsActive, settings.Errors);
+    private int CountLoss(Catalog catalog, ImmutableArray<PlacementChange> changes) =>
+        changes.Count(change =>
+            change.Add.IsEmpty
+            && catalog.PlacementOf(change.Group)!.Staying().Count()
+                <= ClusterPlanner.ConfiguredFor(catalog, change.Group, FactorOf)
+        );
+
+    private ImmutableArray<PlacementChange> Retire(Catalog catalog, string silo)
+    {
+        var changes = ClusterPlanner.Retire(catalog, silo, members.IsActive, settings.Errors);
+
+        // A silo that is down adds nothing to a majority. Silos that are gone for good must not keep each other in service.
+        string[] awaited = IsDown(silo) ? [] : [.. changes.SelectMany(AwaitedBy).Distinct()];
+        if (awaited.Length > 0)
+        {
+            throw settings.Errors.Busy(
+                $"The replicas of {silo} can't leave while {DescribeDown(awaited)}. Start what is down, or remove it "
+                    + "first if it is gone for good. Nothing was changed."
+            );
+        }
+
+        return changes;
+
+        string[] AwaitedBy(PlacementChange change)
+        {
+            var staying = catalog.PlacementOf(change.Group)!.Staying().Select(static one => one.Silo);
+            return ClusterPlanner.FindAwaited([.. staying.Except(change.Leave), .. change.Add], change.Add, IsDown);
+        }
+    }
+
+    private Request Admit(Catalog catalog, string silo)
+    {
+        var takeBack = ClusterPlanner.TakeBack(catalog, survey.Seen, silo, FactorOf);
+        return new()
+        {
+            TakeBack = takeBack,
+            Changes = ClusterPlanner.Admit(After(catalog, takeBack), silo, FactorOf, settings.Errors),
+            Admit = silo,
+        };
+    }
+
+    // A silo that is down gets no further replicas, whose moves would only wait for it.
+    private Request CancelDrain(Catalog catalog, string silo)
+    {
+        if (catalog.BindingOf(silo) is not { AwaitsRemoval: true, HolderSetting: not HolderSetting.Declines })
+        {
+            return new();
+        }
+
+        return IsDown(silo)
+            ? new() { TakeBack = ClusterPlanner.TakeBack(catalog, survey.Seen, silo, FactorOf), Admit = silo }
+            : Admit(catalog, silo);
+    }
+
+    private Catalog After(Catalog catalog, IEnumerable<CatalogStep> steps) =>
+        CatalogChanges.TryApply(ref catalog, new CatalogChange(null, [.. steps]), catalog.Version) is { } refusal
+            ? throw settings.Errors.Refused($"{refusal}. Nothing was changed.")
+            : catalog;
+
+    // The survey notices a crash sooner than membership, but does not watch workers.
+    private bool IsDown(string silo) =>
+        !members.IsActive(silo) || survey.Seen.Silos.GetValueOrDefault(silo) is { IsDown: true };
+
+    private static string DescribeDown(string[] silos) =>
+        $"{MessageText.List(silos.Order(StringComparer.Ordinal))} {(silos is [_] ? "is" : "are")} down";
 
     [LoggerMessage(
         EventId = (int)RaftEvent.FewerReplicas,
@@ -351,4 +469,16 @@ internal sealed partial class ClusterRequests(
             + "'orleans-raft silo drain' or call RemoveSiloAsync for {Silo} before you shut it down permanently."
     )]
     private static partial void LogPlacedOnOther(ILogger logger, string silo, int replicas);
+
+    // What an operator asks for, as it was planned from one catalog.
+    private sealed record Request
+    {
+        public ImmutableArray<CatalogStep> TakeBack { get; init; } = [];
+
+        public ImmutableArray<PlacementChange> Changes { get; init; } = [];
+
+        public string Admit { get; init; } = "";
+
+        public string Retire { get; init; } = "";
+    }
 }

@@ -54,6 +54,65 @@ internal static partial class ClusterPlanner
     }
 
     /// <summary>
+    /// Plans the end of a drain: the replicas that the silo still has stay, and their successors are called off. A move
+    /// whose successor already votes is finished, and so is that of a damaged replica
+    /// (docs/safety/liveness.md#drains).
+    /// </summary>
+    /// <param name="catalog">What is decided.</param>
+    /// <param name="seen">Shows which replicas vote.</param>
+    /// <param name="silo">The silo that was drained or removed.</param>
+    /// <param name="configured">How many replicas a family's groups should have, as configured now.</param>
+    public static ImmutableArray<CatalogStep> TakeBack(
+        Catalog catalog,
+        Observations seen,
+        string silo,
+        Func<string, int> configured
+    )
+    {
+        if (catalog.BindingOf(silo) is not { IsRetired: true } binding)
+        {
+            return [];
+        }
+
+        var steps = ImmutableArray.CreateBuilder<CatalogStep>();
+        foreach (var group in new ObservedCluster(catalog, seen).Groups)
+        {
+            var own = group.Replicas.LastOrDefault(one => one.Placed.Silo == silo && one.Placed.Store == binding.Store);
+            if (own is not { Placed.IsLeaving: true } || group.IsMarked(own) || own.Report is { Fault.Length: > 0 })
+            {
+                continue;
+            }
+
+            var keep = new CatalogStep.Keep(group.Id, own.Placed.Replica);
+            if (Lacks(catalog, group.Placement, configured))
+            {
+                steps.Add(keep);
+            }
+            else if (group.Replicas.LastOrDefault(static one => one.IsComing) is { } successor)
+            {
+                steps.Add(keep);
+                steps.Add(new CatalogStep.Move(new PlacementChange(group.Id, [], [successor.Silo.Name])));
+            }
+        }
+
+        return steps.ToImmutable();
+    }
+
+    /// <summary>
+    /// The silos for which a group's move has to wait: those that are down, if the replicas that stay have no majority
+    /// without them, or if they are to get a replica (docs/safety/liveness.md#drains).
+    /// </summary>
+    /// <param name="staying">The silos of the replicas that the group has after the move.</param>
+    /// <param name="coming">Those of them that don't vote yet.</param>
+    /// <param name="isDown">Whether a silo is down.</param>
+    public static string[] FindAwaited(string[] staying, IEnumerable<string> coming, Func<string, bool> isDown)
+    {
+        string[] down = [.. staying.Where(isDown)];
+        var hasMajority = staying.Length - down.Length > staying.Length / 2;
+        return hasMajority ? [.. down.Intersect(coming)] : down;
+    }
+
+    /// <summary>
     /// Plans the removal of a silo. Each of its replicas moves to the least loaded holder that has no replica of that
     /// group, in the zone that has the fewest. If there is none, a holder's replica moves to another running silo,
     /// provided that a majority of the group stays on holders.

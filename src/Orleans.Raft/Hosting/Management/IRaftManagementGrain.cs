@@ -81,12 +81,13 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// <summary>
     /// Takes a silo into service and makes it a holder. The silo gets a replica of each group that has too few, and its
     /// share of the other replicas, taken from the silos that hold the most. Completes when the desired state is
-    /// stored; the status of silos and groups shows the progress.
+    /// stored; the status of silos and groups shows the progress. A silo that is being drained or removed keeps the
+    /// replicas that no other silo has taken over yet.
     /// </summary>
     /// <returns>Number of replicas that it will be given.</returns>
     /// <exception cref="RaftException">The silo has not run yet, or its <c>HoldsReplicas</c> is false; nothing was changed.</exception>
-    /// <exception cref="RaftBusyException">A former replica on the silo is still leaving; nothing was changed. Try
-    /// again when all groups are whole.</exception>
+    /// <exception cref="RaftBusyException">A replica on the silo is leaving for another reason; nothing was changed.
+    /// Try again when all groups are whole.</exception>
     [Alias("AddSilo")]
     Task<int> AddSiloAsync(string silo);
 
@@ -99,8 +100,8 @@ public interface IRaftManagementGrain : IGrainWithIntegerKey
     /// <returns>Number of replicas that it will lose.</returns>
     /// <exception cref="RaftException">The silo is not known or holds the only replica of a group, or a group would
     /// have no majority on holders; nothing was changed.</exception>
-    /// <exception cref="RaftBusyException">An earlier move is still under way, or the holders that could take a replica
-    /// over do not run, and nothing was changed: ask again when all groups are fully replicated. During an upgrade it
+    /// <exception cref="RaftBusyException">An earlier move is still under way, or silos are down that the move needs,
+    /// and nothing was changed: ask again when all groups are fully replicated. During an upgrade it
     /// may also mean that other silos were removed at the same time; then the message names the one that is to be
     /// removed once more.</exception>
     [Alias("RemoveSilo")]

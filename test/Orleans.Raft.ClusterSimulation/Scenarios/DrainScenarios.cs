@@ -1,0 +1,91 @@
+using Orleans.Configuration;
+using Xunit;
+using static Orleans.Raft.ClusterSimulation.Pairs;
+
+namespace Orleans.Raft.ClusterSimulation;
+
+/// <summary>Drains that can't proceed, and drains that are taken back (docs/safety/liveness.md#drains).</summary>
+internal static class DrainScenarios
+{
+    [Scenario(Seeds = 1)]
+    public static async Task A_drain_is_refused_while_the_majority_needs_the_silo(World world)
+    {
+        using var silos = await StartAsync(world, count: 3);
+        silos.Cluster["s1"].HasPower = false;
+        silos.Cluster["s1"].Kill();
+        await silos.UntilDoneAsync(() => SetAsync(silos.Group(2), "k", "v"));
+
+        var refusal = await Assert.ThrowsAsync<RaftBusyException>(() => DrainAsync(silos, "s2"));
+        Assert.Contains("while s1 is down", refusal.Message, StringComparison.Ordinal);
+        Assert.False(silos.Cluster.Catalog!.BindingOf("s2")!.IsRetired);
+
+        // The silo that is down can leave.
+        Assert.Equal(5, await DrainAsync(silos, "s1"));
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_drain_that_is_stuck_says_why_and_deletes_nothing_after_it_was_cancelled(World world)
+    {
+        using var silos = await StartAsync(world, count: 3);
+        var before = ReplicasOf(silos);
+        await silos.StopAsync(0);
+        await world.WaitAsync(Seconds(5));
+
+        // As a drain is stored that begins just before s1 goes down.
+        var moves = CatalogGroups
+            .All(silos.Cluster.Catalog!)
+            .Select(static group => new CatalogStep.Move(new PlacementChange(group, [], ["s2"])));
+        var drain = new CatalogChange(null, [.. moves, new CatalogStep.Retire("s2"), new CatalogStep.AwaitRemoval("s2")]);
+        var third = silos[2].Local.Opened;
+        Assert.True(await silos[2].Process.CallAsync(() => third.Control.ProposeAsync(drain, default)));
+        await world.WaitAsync(Seconds(10));
+        await silos.InAsync(2, _ => Assert.Equal("s1 is down", third.Requests.WhyNotLeaving("s2")));
+
+        Assert.True(await silos[2].Process.CallAsync(() => third.Requests.TryCancelDrainAsync("s2", default)));
+        await silos.StartAsync(0);
+        await silos.BecomeWholeAsync();
+        Assert.Equal(before, ReplicasOf(silos));
+        Assert.Contains("s2", Holders.Of(silos.Cluster.Catalog!));
+        Assert.Equal("v", await GetAsync(silos.Group(1), "k"));
+    }
+
+    [Scenario(Seeds = 2)]
+    public static async Task A_drain_onto_a_fourth_silo_is_taken_back_halfway(World world)
+    {
+        using var silos = await StartAsync(world, count: 4);
+        var before = ReplicasOf(silos);
+        RaftGroupId[] slow = [new(Family, 0), new(Family, 1)];
+        silos.Cluster.Network.Lagging.UnionWith(slow.Select(group => (silos.Cluster["s4"], group)));
+        await DrainAsync(silos, "s3");
+        await silos.UntilAsync(silos.Management(0).GetSilosAsync, static found => found[2].Replicas == 2);
+
+        await silos.Management(0).AddSiloAsync("s3");
+        silos.Cluster.Network.Lagging.Clear();
+        await silos.UntilAsync(() => ReplicasOf(silos).Values.All(static replicas => replicas.Length == 3));
+        await silos.BecomeWholeAsync();
+        Assert.All(slow, group => Assert.Equal(before[group], ReplicasOf(silos)[group]));
+        Assert.Equal("v", await GetAsync(silos.Group(2), "k"));
+    }
+
+    // The autopilot only advises, so that nothing but the requests moves a replica.
+    private static async Task<Scene> StartAsync(World world, int count)
+    {
+        var silos = new Scene(world, count, static orleans =>
+            orleans.AddRaft(static options => options.Autopilot = RaftAutopilotMode.Advise).AddPairs(4)
+        );
+        await silos.StartAsync(0, 1, 2);
+        await silos.BecomeWholeAsync();
+        await SetAsync(silos.Group(0), "k", "v");
+        await silos.StartAsync([.. Enumerable.Range(3, count - 3)]);
+        await silos.UntilAsync(() => Holders.Of(silos.Cluster.Catalog!).Count() == count);
+        return silos;
+    }
+
+    private static Task<int> DrainAsync(Scene silos, string name) =>
+        silos[2].Process.CallAsync(() => silos[2].Local.Opened.Requests.DrainAsync(name, acceptedLoss: 5, default));
+
+    private static Dictionary<RaftGroupId, PlacedReplica[]> ReplicasOf(Scene silos) =>
+        CatalogGroups
+            .Placements(silos.Cluster.Catalog!)
+            .ToDictionary(static one => one.Group, static one => one.Replicas.ToArray());
+}
