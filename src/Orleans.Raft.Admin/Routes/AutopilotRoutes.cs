@@ -66,39 +66,39 @@ internal sealed class AutopilotRoutes : IAdminRoutes
         var steps = await call.Silo.Management.GetEventsAsync();
         var events = new List<object>();
         var seen = await asking;
-        var others = new Stack<(string Kind, RaftPlanStep Step)>(
-            seen.Events.Select(ToStep).Concat(seen.Leads.Select(ToStep)).OrderBy(static one => one.Step.Time)
+        var others = new Stack<(DateTimeOffset Time, object Event)>(
+            seen.Events.Select(Describe).Concat(seen.Leads.Select(Describe)).OrderBy(static one => one.Time)
         );
         foreach (var step in Enumerable.Reverse(steps))
         {
-            while (others.TryPeek(out var newest) && newest.Step.Time > step.Time)
+            while (others.TryPeek(out var newest) && newest.Time > step.Time)
             {
-                events.Add(Describe(newest.Kind, others.Pop().Step));
+                events.Add(others.Pop().Event);
             }
 
             events.Add(Describe(step));
         }
 
-        return new { Events = events.Concat(others.Select(static one => Describe(one.Kind, one.Step))) };
+        return new { Events = events.Concat(others.Select(static one => one.Event)) };
     }
 
-    private static (string Kind, RaftPlanStep Step) ToStep(SiloEvent coming) =>
-        (
-            coming.IsReturn ? "rejoin" : "leave",
-            new()
-            {
-                Reason = coming.Reason,
-                Time = coming.Time,
-                Silo = coming.Silo,
-            }
-        );
+    private static (DateTimeOffset Time, object Event) Describe(SiloEvent coming)
+    {
+        var step = new RaftPlanStep
+        {
+            Reason = coming.Reason,
+            Time = coming.Time,
+            Silo = coming.Silo,
+        };
+        return (coming.Time, Describe(coming.IsReturn ? "rejoin" : "leave", step));
+    }
 
-    private static (string Kind, RaftPlanStep Step) ToStep(LeadEvent lead) =>
-        ("lead", new() { Reason = lead.Reason, Time = lead.Time });
+    private static (DateTimeOffset Time, object Event) Describe(LeadEvent lead) =>
+        (lead.Time, Describe("lead", new() { Reason = lead.Reason, Time = lead.Time }, lead.IsRoutine));
 
     private static object Describe(RaftPlanStep step) => Describe(step.Kind, step);
 
-    private static object Describe(object kind, RaftPlanStep step) =>
+    private static object Describe(object kind, RaftPlanStep step, bool isRoutine = false) =>
         new
         {
             Kind = kind,
@@ -109,6 +109,7 @@ internal sealed class AutopilotRoutes : IAdminRoutes
             step.Silo,
             step.Reason,
             Description = $"{step}",
+            IsRoutine = isRoutine,
         };
 
     private static async Task<object?> UnpinAsync(AdminCall call)

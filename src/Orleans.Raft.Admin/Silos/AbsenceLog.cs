@@ -21,22 +21,29 @@ internal sealed class AbsenceLog
     private Dictionary<string, Absence> _absent = [];
     private ClusterMembershipSnapshot? _membership;
 
-    /// <summary>Takes the present membership and the last survey, which names the silos to watch.</summary>
-    public SiloPresenceHistory Observe(ClusterMembershipSnapshot membership, Observations seen, DateTimeOffset now)
+    /// <summary>Takes the present membership and the last survey. It watches the survey's silos, and the drained ones.</summary>
+    public SiloPresenceHistory Observe(
+        ClusterMembershipSnapshot membership,
+        Observations seen,
+        IEnumerable<string> drained,
+        DateTimeOffset now
+    )
     {
         lock (_gate)
         {
             // Callers on several threads may bring their snapshots out of order.
             membership = _membership = _membership?.Version > membership.Version ? _membership : membership;
             var absent = new Dictionary<string, Absence>(StringComparer.Ordinal);
-            foreach (var (silo, found) in seen.Silos)
+            string[] watched = [.. seen.Silos.Keys.Union(drained)];
+            foreach (var silo in watched)
             {
+                var found = seen[silo];
                 var address = membership
                     .Members.Values.Where(member => member.Name == silo && member.Status is SiloStatus.Active)
                     .Select(member => member.SiloAddress)
                     .MaxBy(one => one.Generation);
                 Follow(silo, address, membership, now);
-                if (found.IsDown || address is null)
+                if (address is null || (found.IsDown && seen.Silos.ContainsKey(silo)))
                 {
                     var known = _absent.GetValueOrDefault(silo)?.Since ?? now;
                     var counted = now - found.DownFor;
@@ -44,7 +51,7 @@ internal sealed class AbsenceLog
                 }
             }
 
-            _active.Keys.Except(seen.Silos.Keys).ToList().ForEach(silo => _active.Remove(silo));
+            _active.Keys.Except(watched).ToList().ForEach(silo => _active.Remove(silo));
             return new([.. _events], _absent = absent);
         }
     }

@@ -1,4 +1,5 @@
 using Orleans.Raft.Cluster;
+using Orleans.Raft.Replication;
 
 namespace Orleans.Raft.Admin;
 
@@ -14,20 +15,32 @@ internal sealed class LeadLog(string silo)
     private HashSet<RaftGroupId> _led = [];
     private LeadEvent[] _events = [];
 
-    /// <summary>Takes the groups that the silo leads now, and returns the log.</summary>
-    public LeadEvent[] Observe(IEnumerable<RaftGroupId> led, DateTimeOffset now)
+    /// <summary>Takes the replicas that lead now, and returns the log.</summary>
+    public LeadEvent[] Observe(Replica[] leaders, DateTimeOffset now)
     {
         lock (_gate)
         {
-            var before = _led;
-            _led = [.. led];
-            if (_led.Except(before).Order(RaftGroupId.Order).ToArray() is [_, ..] gained)
-            {
-                var reason = $"{silo} has become the leader of {MessageText.List(gained)}";
-                _events = [.. _events.TakeLast(KeptEvents - 1), new(now, reason)];
-            }
-
+            var gained = leaders
+                .Where(one => !_led.Contains(one.Group))
+                .GroupBy(static one => one.LeadCause, static one => one.Group)
+                .Select(same => Describe(same.Key, same.Order(RaftGroupId.Order), now));
+            _events = [.. _events.Concat(gained).TakeLast(KeptEvents)];
+            _led = [.. leaders.Select(static one => one.Group)];
             return _events;
         }
+    }
+
+    private LeadEvent Describe(LeadCause cause, IEnumerable<RaftGroupId> groups, DateTimeOffset now)
+    {
+        var why = cause switch
+        {
+            LeadCause.Election => "by an election, because no leader was heard",
+            LeadCause.HandOver => "by a hand-over, as for an operator's request, a stop, a move or a slow silo",
+            LeadCause.Balancing => "to balance the leaders",
+        };
+        return new(now, $"{silo} has become the leader of {MessageText.List(groups)} {why}")
+        {
+            IsRoutine = cause is LeadCause.Balancing,
+        };
     }
 }

@@ -45,10 +45,11 @@ internal sealed class SiloMonitor(IServiceProvider services, LocalRaft raft, ILo
             ? _absences.Observe(
                 membership ?? Membership.CurrentSnapshot,
                 raft.Opened.Survey.Seen,
+                FindDrained(),
                 raft.Time.GetUtcNow()
             ) with
             {
-                Leads = _leads.Observe(raft.Leaders.Select(static one => one.Group), raft.Time.GetUtcNow()),
+                Leads = _leads.Observe(raft.Leaders, raft.Time.GetUtcNow()),
             }
             : null;
 
@@ -59,6 +60,9 @@ internal sealed class SiloMonitor(IServiceProvider services, LocalRaft raft, ILo
     /// <inheritdoc cref="ReadComings"/>
     public SiloUsage? ReadUsage(Dictionary<string, long> folders) =>
         raft.IsOpen ? new SiloUsage(_busiest, folders) { Loads = _loads }.With(_contents.ReadUsage()) : null;
+
+    private IEnumerable<string> FindDrained() =>
+        (raft.Opened.Catalog.Current?.Silos ?? []).Where(static one => one.AwaitsRemoval).Select(static one => one.Silo);
 
     private void SampleBusiest()
     {

@@ -11,7 +11,11 @@ internal sealed record SiloEvent(DateTimeOffset Time, string Silo, string Addres
 /// <summary>A silo has become the leader of groups.</summary>
 /// <param name="Time">When it noticed that, which is within ten seconds.</param>
 /// <param name="Reason">What has happened, as a clause.</param>
-internal sealed record LeadEvent(DateTimeOffset Time, string Reason);
+internal sealed record LeadEvent(DateTimeOffset Time, string Reason)
+{
+    /// <summary>The silo has only taken its share of the leaders.</summary>
+    public bool IsRoutine { get; init; }
+}
 
 /// <summary>How long a silo has been down.</summary>
 /// <param name="Since">When it was first found down.</param>

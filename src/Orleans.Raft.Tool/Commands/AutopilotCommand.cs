@@ -30,7 +30,7 @@ internal sealed class AutopilotCommand : IRemoteCommand
             ),
             commands.Make(
                 "pause",
-                "Lets the autopilot only advise for a while, so that it moves no replica or vote.",
+                "Lets the autopilot only advise for a while, so that it moves no replica, vote or leader.",
                 [_minutes],
                 async session =>
                     Tell(session, await session.Client.PostAsync("autopilot/pause", ("minutes", session.Get(_minutes))))

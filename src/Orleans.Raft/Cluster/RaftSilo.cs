@@ -646,6 +646,7 @@ internal sealed partial class RaftSilo
                 && !Load.IsBehind
                 && !Links.HasCuts
                 && !Links.IsAvoided
+                && !(Catalog.Current?.PausedUntil > _settings.Time.GetUtcNow())
         );
         return new LeaderBalancer(preferred, _settings.Clock, interval);
     }

@@ -53,6 +53,10 @@ public sealed partial class ConsoleTests
         await OpenAsync(browser, "", "3 groups have a single copy");
         await scene.ExpectAsync("status", 1, "3 with a single copy");
         await KeepAsync(browser, "console-single-copy.png");
+
+        await scene.Silos.StopAsync(2);
+        await OpenAsync(browser, "silos?name=s3", "Down since");
+        await OpenAsync(browser, "autopilot", "by an election, because no leader was heard");
     }
 
     // Until then, a leader still counts on the silo, and lets another replica go.

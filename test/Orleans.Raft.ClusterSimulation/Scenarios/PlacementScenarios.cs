@@ -151,6 +151,37 @@ internal static class PlacementScenarios
         );
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task A_paused_autopilot_moves_no_leader_back_and_each_leader_knows_why_it_leads(World world)
+    {
+        using var silos = new Scene(world, 3, static orleans =>
+            orleans
+                .AddRaft(static options =>
+                    (options.LeaderBalancing, options.LeaderBalancingInterval) = (true, Millis(500))
+                )
+                .AddPairs(11)
+        );
+        await silos.StartAsync(0, 1, 2);
+        var group = (await BalancedAsync(silos)).First(static one => one is { Name: Family, Leader: "s1" });
+        var id = new RaftGroupId(Family, group.Index);
+        await PauseAsync(TimeSpan.FromHours(1));
+        await silos.Management(0).TransferLeadershipAsync(Family, id.Index, "s2");
+
+        // Without the pause, s1 asks for the group again after six intervals.
+        await world.WaitAsync(Seconds(15));
+        Assert.Equal(LeadCause.HandOver, CauseOn(1));
+        await PauseAsync(TimeSpan.Zero);
+        await silos.UntilAsync(() => CauseOn(0) is LeadCause.Balancing);
+        silos.Cluster["s1"].HasPower = false;
+        silos.Cluster["s1"].Kill();
+        await silos.UntilAsync(() => (CauseOn(1) ?? CauseOn(2)) is LeadCause.Election);
+
+        LeadCause? CauseOn(int silo) => Array.Find(silos[silo].Local.Leaders, one => one.Group == id)?.LeadCause;
+
+        Task PauseAsync(TimeSpan duration) =>
+            silos[0].Process.CallAsync(() => silos[0].Local.Opened.Requests.PauseAsync(duration, default));
+    }
+
     private static async Task<IReadOnlyList<RaftGroupStatus>> BalancedAsync(Scene silos) =>
         await silos.UntilAsync(silos.Management(0).GetGroupsAsync, all =>
             all.Length == 12

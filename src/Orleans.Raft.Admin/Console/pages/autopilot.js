@@ -19,9 +19,17 @@ const steps = (list, hasTimes) => table(list, step => `${step.time} ${step.group
   { title: 'What and why', cell: step => h('div.wrap', step.group && h('p', groupLink(step.group), `: ${move(step)}`), step.reason) },
 ]);
 
+function history(events) {
+  const [notable, routine] = [events.filter(one => !one.isRoutine), events.filter(one => one.isRoutine)];
+  return card('Events', [
+    notable.length > 0 ? steps(notable, true) : empty('No replica has moved yet.'),
+    routine.length > 0 && h('details', h('summary.padded', `${count(routine.length, 'routine change')} of leaders`), steps(routine, true)),
+  ]);
+}
+
 const pauseButton = view => action(view, 'Pause…', () => confirm(view, {
   title: 'Pause the autopilot?',
-  text: 'It then only shows what it would do. It replaces no lost replica and moves no vote until the pause ends. Moves that are under way continue.',
+  text: 'It then only shows what it would do. It replaces no lost replica, moves no vote and balances no leader until the pause ends. Moves that are under way continue.',
   fields: [{ name: 'minutes', label: 'For how many minutes', placeholder: '60' }],
   verb: 'Pause',
   run: values => post('autopilot/pause', values),
@@ -50,6 +58,6 @@ export default {
     ])),
     underWay.length > 0 && card('Under way', steps(underWay, true)),
     advised.length > 0 && card('Next steps', steps(advised, false)),
-    card('Events', events.length > 0 ? steps(events, true) : empty('No replica has moved yet.')),
+    history(events),
   ],
 };

@@ -16,7 +16,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="peers">Sends requests to the leaders.</param>
 /// <param name="stalls">Knows how long the silo's work waits.</param>
 /// <param name="gathering">May put other first choices in place of the catalog's.</param>
-/// <param name="mayLead">Whether this silo is well enough to ask for leadership.</param>
+/// <param name="mayLead">Whether this silo is well enough to ask for leadership, and the autopilot is not paused.</param>
 internal sealed partial class PreferredLeaderGroups(
     RaftSiloSettings settings,
     CatalogView catalog,
@@ -111,11 +111,16 @@ internal sealed partial class PreferredLeaderGroups(
         }
 
         var transfer = new LeaderTransfer { Group = group.ToString(), Replica = replica.Id.Value };
+        replica.OnLeadershipRequested(leading.Term);
         var answer = await peers.ActAsync(leader, new PeerRequest { Transfer = transfer });
         var deadline = Deadline.After(2 * settings.ElectionTimeout, settings.Time);
-        return await deadline.UntilAsync(() => replica.IsLeader, settings.TickInterval, cancellationToken)
-            ? default
-            : new LeadershipRequestOutcome($"{leader} answers: {answer.Reason}");
+        if (await deadline.UntilAsync(() => replica.IsLeader, settings.TickInterval, cancellationToken))
+        {
+            return default;
+        }
+
+        replica.OnLeadershipRequested(term: 0);
+        return new($"{leader} answers: {answer.Reason}");
     }
 
     /// <inheritdoc/>

@@ -17,13 +17,44 @@ internal sealed class HandOver(ReplicaContext context)
     // The last term in which a transfer was under way while the silo stopped.
     private long _stoppingTerm;
 
+    // The last terms in which a leader has handed over to this replica, and in which its silo has asked for that.
+    private long _receivedTerm = -1;
+    private long _requestedTerm;
+
     /// <summary>
     /// The last term in which this replica led and handed leadership over by itself; 0 if it never did. Read from any
     /// thread.
     /// </summary>
     public long GivenAwayTerm => Volatile.Read(ref _givenAwayTerm);
 
+    /// <summary>How this replica has last become the leader, roughly; read from any thread.</summary>
+    public LeadCause Cause
+    {
+        get
+        {
+            var former = context.LedTerm - 1;
+            if (Volatile.Read(ref _receivedTerm) != former)
+            {
+                return LeadCause.Election;
+            }
+
+            return Volatile.Read(ref _requestedTerm) == former ? LeadCause.Balancing : LeadCause.HandOver;
+        }
+    }
+
     private bool IsTransferring => !context.Node.Status().Transferee.IsNone;
+
+    /// <summary>The silo asks the leader of a term for the leadership; 0 if that has failed. Called from any thread.</summary>
+    public void OnRequested(long term) => Volatile.Write(ref _requestedTerm, term);
+
+    /// <summary>A message of another replica has arrived.</summary>
+    public void OnReceived(Message message)
+    {
+        if (message.Type is MessageType.MsgTimeoutNow)
+        {
+            Volatile.Write(ref _receivedTerm, message.Term);
+        }
+    }
 
     /// <summary>The role or the leader has changed.</summary>
     public void OnRoleChanged(bool isApplyBlocked)

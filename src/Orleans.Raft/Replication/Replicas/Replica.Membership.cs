@@ -38,6 +38,9 @@ internal sealed partial class Replica
     /// <summary>If this replica leads, hands leadership to another one.</summary>
     public Task<TransferResult> TransferAsync(ReplicaId to) => AskAsync(() => _handOver.To(to));
 
+    /// <inheritdoc cref="HandOver.OnRequested"/>
+    public void OnLeadershipRequested(long term) => _handOver.OnRequested(term);
+
     /// <summary>If this replica leads, proposes a checksum entry.</summary>
     public Task<ProposeResult> ProposeChecksumAsync(Guid checksumId) =>
         AskAsync(() => Node.Propose(CommandCodec.EncodeChecksumEntry(checksumId), _context.Now));

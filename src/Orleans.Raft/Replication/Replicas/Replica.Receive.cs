@@ -159,6 +159,7 @@ internal sealed partial class Replica
         }
 
         var isOutrun = FollowerRuns.IsOutrun(message, Node);
+        _handOver.OnReceived(message);
         Node.Step(message, _context.Now);
         Node.Recycle(message);
         if (isOutrun && _context.Ticks - _leaderContactTick >= _context.Settings.Node.ElectionTicks)

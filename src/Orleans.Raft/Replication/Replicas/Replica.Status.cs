@@ -66,6 +66,9 @@ internal sealed partial class Replica
     /// </summary>
     public long GivenAwayTerm => _handOver.GivenAwayTerm;
 
+    /// <inheritdoc cref="HandOver.Cause"/>
+    public LeadCause LeadCause => _handOver.Cause;
+
     /// <summary>The command on which the state machine threw; null if it did not.</summary>
     public CommandLogPosition? StoppedAt => _skipped.StoppedAt;
 
