@@ -152,13 +152,22 @@ function drawPage(isLost) {
   body.querySelectorAll(isOfOther ? '.scroll, .empty, .pager, [role=status]' : ':not(*)').forEach((found, place) =>
     found.replaceWith(place > 0 ? '' : empty(problem ? 'The result is not known.' : 'Searching…')));
   return [
-    h('div', { role: 'alert' }, problem && h('p.notice.bad', problem.message)),
+    h('div', { role: 'alert' }, problem && drawProblem(problem, isLost)),
     h('div', { id: 'caveats' },
       isOld && h('p.notice.warn', `What you see was read at ${clock(time)}, ${duration(time, Date.now())} ago, and may have changed. `,
         h('button', { type: 'button', onclick: view.refresh }, 'Read again')),
       away.length > 0 && page.path && h('p.notice.warn', `No answer from ${away.join(', ')}. The figures leave out what only ${away.length > 1 ? 'they know' : 'it knows'}.`)),
     body,
   ];
+}
+
+// During an outage, a request's error names the group that it happened to wait for. The status says what the outage means.
+function drawProblem(problem, isLost) {
+  const { verdict, headline, summary } = view.status ?? {};
+  return isLost || verdict !== 'unavailable' || problem.status < 500 ? h('p.notice.bad', problem.message)
+    : h('div.notice.bad',
+      h('p', h('b', headline?.effect ?? summary), ' ', h('a', { href: '#/' }, 'What to do')),
+      h('details', h('summary', 'The error of this page'), problem.message));
 }
 
 const drawSide = verdict => [

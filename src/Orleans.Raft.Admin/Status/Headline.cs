@@ -27,8 +27,41 @@ internal sealed record Headline(string Effect, string Step)
         Remedies.MembershipLost().Kind,
     ];
 
-    /// <summary>Null unless the absence of silos explains the worst finding.</summary>
-    public static Headline? Of(Finding[] problems, GroupCounts groups, SiloView[] silos)
+    // A silo takes connections for a while before it answers them.
+    private static readonly string[] OfSilentProcess = [Remedies.Unanswered("").Kind, Remedies.Unreached("").Kind];
+
+    /// <summary>Null unless the absence or the start of silos explains the worst finding.</summary>
+    public static Headline? Of(Finding[] problems, GroupCounts groups, SiloView[] silos) =>
+        OfAbsence(problems, groups, silos) ?? OfStart(problems, groups, silos);
+
+    private static Headline? OfStart(Finding[] problems, GroupCounts groups, SiloView[] silos)
+    {
+        var kind = problems.FirstOrDefault()?.Kind;
+        var away = Array.FindAll(silos, static one =>
+            one.State is not SiloState.Live && (one.IsVoter || one.Replicas > 0)
+        );
+        var areStarting = away.All(one => problems.Any(found => found.Message == Diagnosis.OfStart(one.Name).Message));
+        if (away is [] || !(OfSilentProcess.Contains(kind) || (areStarting && OfLostMajority.Contains(kind))))
+        {
+            return null;
+        }
+
+        var effect = DescribeOutage(groups, MessageText.List(away.Select(static one => one.Name)));
+        var cause = areStarting
+            ? $"{(away is [_] ? "That silo is" : "Those silos are")} starting."
+            : "Connections are accepted and not answered yet, as by a silo that is starting.";
+        return new(
+            $"{effect} {cause}",
+            "Wait, and keep all data directories. If this lasts longer than a start takes, read the findings."
+        );
+    }
+
+    private static string DescribeOutage(GroupCounts groups, string names) =>
+        groups.Unavailable > 0
+            ? $"Reads and writes fail in {groups.Unavailable} of {MessageText.Count(groups.Total, "group")} without {names}."
+            : $"No silo can join or leave without {names}.";
+
+    private static Headline? OfAbsence(Finding[] problems, GroupCounts groups, SiloView[] silos)
     {
         var absent = problems
             .Where(static one => OfAbsentSilo.Contains(one.Kind))
@@ -46,12 +79,7 @@ internal sealed record Headline(string Effect, string Step)
             : $"Start {names} again with their data directories, unless they are starting. If they run, check the network.";
         if (problems[0].Severity is HealthLevel.Unavailable)
         {
-            return new(
-                groups.Unavailable > 0
-                    ? $"Reads and writes fail in {groups.Unavailable} of {MessageText.Count(groups.Total, "group")} without {names}."
-                    : $"No silo can join or leave without {names}.",
-                $"{step} That loses no write."
-            );
+            return new(DescribeOutage(groups, names), $"{step} That loses no write.");
         }
 
         var effect =

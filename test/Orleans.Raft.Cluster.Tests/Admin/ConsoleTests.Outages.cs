@@ -65,6 +65,11 @@ public sealed partial class ConsoleTests
         Assert.InRange(await CountAcknowledgedAsync(), Math.Max(1, acknowledged), int.MaxValue);
         await VisitPagesAsync(static page => page.Stopped);
 
+        await OpenAsync(browser, "reminders", "The error of this page");
+        await WaitAsync(browser, "[role=alert] b", "Reads and writes fail in");
+        await KeepAsync(browser, "console-outage.png");
+        await OpenAsync(browser, "streams", "may be missing");
+
         // The page Streams stays open, and must lose its error by itself.
         using var http = new HttpClient { BaseAddress = new Uri(url) };
         var starting = http.PutAsync(new Uri("/stopped", UriKind.Relative), null);

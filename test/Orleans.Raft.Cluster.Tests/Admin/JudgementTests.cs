@@ -194,6 +194,27 @@ public sealed class JudgementTests
     }
 
     [Fact]
+    public void Silos_that_start_are_waited_for_before_any_recovery_or_check_of_the_network()
+    {
+        var groups = new GroupCounts(3, 0, 0, 0, 0, Unavailable: 3);
+        Finding[] starts = [Diagnosis.OfStart("s2"), Diagnosis.OfStart("s3")];
+        var starting = Headline.Of([Outage(Remedies.CatalogLost("/data")), .. starts], groups, Silos(SiloState.Joining));
+        Assert.Equal("Reads and writes fail in 3 of 3 groups without s2, s3. Those silos are starting.", starting!.Effect);
+
+        var silent = Headline.Of([Outage(Remedies.Unanswered("s2, s3"))], groups, Silos(SiloState.Suspect));
+        Assert.EndsWith("as by a silo that is starting.", silent!.Effect, StringComparison.Ordinal);
+
+        // Waiting does not help silos that run with empty directories.
+        Finding[] emptied = [Outage(Remedies.CatalogLost("/data")), Finding.Degraded("", Remedies.DirectoryLost("s2"))];
+        Assert.Null(Headline.Of(emptied, groups, Silos(SiloState.Joining)));
+
+        static Finding Outage(Remedy remedy) => Finding.Unavailable("There is no majority.", remedy);
+
+        static SiloView[] Silos(SiloState others) =>
+            [new("s1", SiloState.Live, null, 0, 3, ""), new("s2", others, null, 0, 3, ""), new("s3", others, null, 0, 3, "")];
+    }
+
+    [Fact]
     public void A_silo_leaves_before_it_returns_even_if_another_silo_has_noticed_the_return_first()
     {
         var time = DateTimeOffset.UnixEpoch;
