@@ -48,6 +48,7 @@ internal sealed class BackupRoutes : IAdminRoutes
         var families = call.Silo.Status.Known.Select(id => id.Name).Where(name => name[0] != '$').Distinct().ToArray();
         var places = await service.Peers.ListAsync();
         var metadata = silo.MetadataStore.Known;
+        var written = await FindBeingWrittenAsync(service.Peers, places.SelectMany(place => place.Backups));
         return new
         {
             IsEnabled = true,
@@ -95,7 +96,8 @@ internal sealed class BackupRoutes : IAdminRoutes
                     Describe(
                         same.MaxBy(found => found.Backup.Chain?.Increments ?? 0).Backup,
                         same.Select(found => found.Silo),
-                        metadata
+                        metadata,
+                        written.Contains(same.Key.Id)
                     )
                 ),
         };
@@ -115,9 +117,18 @@ internal sealed class BackupRoutes : IAdminRoutes
             }
             : null;
 
-    private static JsonNode Describe(RaftBackup backup, IEnumerable<string> silos, BackupMetadata metadata)
+    // Its files don't tell a backup that is being written from one that was interrupted, so its silo is asked.
+    private static async Task<Guid[]> FindBeingWrittenAsync(BackupPeers peers, IEnumerable<RaftBackup> backups)
+    {
+        RaftBackup[] incomplete = [.. backups.Where(one => one is { Problem: not null, Silo.Length: > 0 }).DistinctBy(one => one.Id)];
+        var answers = await Task.WhenAll(incomplete.Select(one => peers.IsRunningAsync(one.Silo, one.Id)));
+        return [.. incomplete.Where((_, place) => answers[place] is true).Select(one => one.Id)];
+    }
+
+    private static JsonNode Describe(RaftBackup backup, IEnumerable<string> silos, BackupMetadata metadata, bool isBeingWritten)
     {
         var node = ListedBackups.Describe(backup, metadata, AdminJson.Options);
+        node["isBeingWritten"] = isBeingWritten;
         node["storedOn"] = JsonSerializer.SerializeToNode(silos.Order(StringComparer.Ordinal), AdminJson.Options);
         return node;
     }

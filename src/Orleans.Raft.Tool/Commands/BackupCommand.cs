@@ -213,7 +213,8 @@ internal sealed class BackupCommand : IRemoteCommand
     {
         yield return ("name", backup => backup.Text("name"));
         yield return ("as of", backup => backup.Items("parts").Length > 0 ? ExactTime(backup, "time") : "-");
-        yield return ("kind", backup => backup["problem"] is not null ? "unusable"
+        yield return ("kind", backup => backup.Is("isBeingWritten") ? "being written"
+            : backup["problem"] is not null ? "unusable"
             : backup.Is("isDamaged") ? "damaged"
             : backup.Is("isScheduled") ? "scheduled"
             : "manual");
@@ -290,7 +291,7 @@ internal sealed class BackupCommand : IRemoteCommand
                     $"The cluster {Lineage.Show(backup.Cluster)} {RestorePointTexts.Descent(backup.Origin!)}."
                 )
                 .Distinct(),
-            .. all.Items("backups").Select(backup => backup.Text("problem")),
+            .. all.Items("backups").Where(backup => !backup.Is("isBeingWritten")).Select(backup => backup.Text("problem")),
             .. all.Items("places")
                 .GroupBy(place =>
                     place["failure"] is { } failure ? $"are not listed: {failure}" : $"are in {place["place"]}"

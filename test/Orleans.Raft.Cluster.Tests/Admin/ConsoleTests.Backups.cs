@@ -15,9 +15,13 @@ public sealed partial class ConsoleTests
         await using var browser = await Browser.StartAsync();
         using var directory = new TemporaryDirectory();
         var (key, isDown) = (RestorePoints.NewKey(), false);
+        var held = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var sink = new WatchedSink(directory.Path)
         {
-            BeforeWrite = (_, _, _) => Volatile.Read(ref isDown) ? throw new IOException(Markup) : Task.CompletedTask,
+            BeforeWrite = (name, file, token) =>
+                Volatile.Read(ref isDown) ? throw new IOException(Markup)
+                : name == "held" && file == BackupManifest.Complete ? held.Task.WaitAsync(token)
+                : Task.CompletedTask,
         };
         await using var scene = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) =>
             orleans
@@ -39,6 +43,7 @@ public sealed partial class ConsoleTests
         await WaitAsync(browser, "main", RestorePointTime.Show((await sink.ListBackupsAsync())[^1].Time));
         Assert.DoesNotContain(key, await browser.TextAsync("main"), StringComparison.Ordinal);
         await KeepAsync(browser, "console-increments.png");
+        await ShowBackupBeingWrittenAsync(browser, scene, held);
 
         await browser.PressAsync(".card-head button.risky", Enter);
         await browser.TypeAsync("dialog input", "2020-01-05T14:30" + Enter);
@@ -61,6 +66,26 @@ public sealed partial class ConsoleTests
         const string Overflow = "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
         Assert.Equal(0, (int)(await browser.EvaluateAsync(Overflow))!);
         Assert.All(await browser.ConsoleErrorsAsync(), error => Assert.Matches("40[01]", error));
+    }
+
+    private static async Task ShowBackupBeingWrittenAsync(Browser browser, AdminScene scene, TaskCompletionSource held)
+    {
+        const string Row = "tr[data-key^=held]";
+        await browser.ResizeAsync(1280, 1400);
+        var creating = scene.ExpectAsync("backup create --name held");
+        await WaitAsync(browser, Row, "Being written");
+        Assert.DoesNotMatch("Unusable|Delete", await browser.TextAsync(Row));
+        await scene.ExpectAsync("backup list", 0, "being written");
+        await WaitAsync(browser, "main", "increments after");
+        await KeepAsync(browser, "console-being-written.png");
+
+        // The buttons stick to the right edge, and would cover a column of a table that scrolls.
+        const string Hidden =
+            $"const box = document.querySelector('{Row}').closest('.scroll'); return box.scrollWidth - box.clientWidth";
+        Assert.Equal(0, (int)(await browser.EvaluateAsync(Hidden))!);
+        held.SetResult();
+        await creating;
+        await WaitAsync(browser, Row, "Delete…");
     }
 
     private async Task RestoreClearedStateAsync(Browser browser, AdminScene scene, IRaftBackupSink sink)

@@ -15,6 +15,10 @@ const atLastMark = (backup, kind) => backup.problem ? '–' : backup.chain?.[kin
   : number(sum(backup, 'records', kind)) + (backup.chain ? ' at first' : '');
 const isKnown = backup => backup.parts.length > 0;
 
+// The counts beside it are those of the last increment, so its time comes first.
+const asOf = backup => !isKnown(backup) ? '–' : !backup.chain ? markTime(backup.time)
+  : [markTime(backup.chain.until), h('p.soft', `${count(backup.chain.increments, 'increment')} after`), h('p.soft', markTime(backup.time))];
+
 // A backup contains all states, so most actions also need the right to read them.
 const stateAction = (view, ...rest) => view.access.canReadStates && action(view, ...rest);
 
@@ -111,20 +115,19 @@ const list = (view, data) => table(data.backups, backup => `${backup.name} ${bac
       backup.damagedIncrement && h('span.tag.bad', 'Damaged increment'),
       backup.isDamaged && !backup.problem && h('span.tag.bad', 'Damaged'),
       backup.damage && !backup.problem && h('p.soft', backup.damage),
-      backup.problem && [h('span.tag.bad', 'Unusable'), h('p.soft', backup.problem)]),
+      backup.isBeingWritten ? h('span.tag', 'Being written') : backup.problem && [h('span.tag.bad', 'Unusable'), h('p.soft', backup.problem)],
+      backup.verified && h('p.soft', `Verified ${markTime(backup.verified)}`)),
   },
-  { title: 'As of', cell: backup => isKnown(backup) ? markTime(backup.time) : '–', isMinor: true },
+  { title: 'As of', cell: asOf, isMinor: true },
   { title: 'States', cell: backup => atLastMark(backup, 'states'), isNumber: true, isMinor: true },
   { title: 'Reminders', cell: backup => atLastMark(backup, 'reminders'), isNumber: true, isMinor: true },
-  data.backups.some(backup => backup.chain) && { title: 'Increments', cell: ({ chain }) => number(chain?.increments), isNumber: true, isMinor: true },
-  { title: 'Verified', cell: backup => backup.verified ? markTime(backup.verified) : '–', isMinor: true },
   { title: 'Size', cell: backup => backup.problem ? '–' : bytes(size(backup)), isNumber: true },
   { title: 'Stored on', cell: ({ storedOn }) => storedOn.length > 3 ? count(storedOn.length, 'silo') : storedOn.map(name => [siloLink(name), ' ']), isMinor: true },
   view.access.canChange && {
     title: 'Actions',
     cell: backup => h('div.actions',
       !backup.problem && [action(view, 'Verify…', () => verify(view, backup)), stateAction(view, 'Restore…', () => restore(view, backup, data), 'risky')],
-      isKnown(backup) && stateAction(view, 'Delete…', () => remove(view, backup, data), 'risky')),
+      isKnown(backup) && !backup.isBeingWritten && stateAction(view, 'Delete…', () => remove(view, backup, data), 'risky')),
   },
 ]);
 
