@@ -120,6 +120,13 @@ async function outcomeOf(answer) {
   return job.state === 'succeeded' ? `Done: ${job.title}` : `Started: ${job.title}`;
 }
 
+// The field whose name or value a refusal has, or else the first that was filled in. A typed confirmation has no name, and needs no correction.
+function fieldToCorrect(form, message) {
+  const fields = [...form.querySelectorAll('[name]')];
+  return fields.find(one => message.includes(`'${one.name}'`)) ?? fields.find(one => one.value && message.includes(one.value))
+    ?? fields.find(one => one.value) ?? fields[0];
+}
+
 /**
  * Says what an action will do, and does it only after confirmation. A field has a name, a label and optionally choices
  * or a placeholder. With a phrase, the button stays disabled until that phrase is typed. run(values, isClosed) makes the
@@ -150,6 +157,8 @@ export function confirm(view, { title, text, fields = [], phrase, verb, isDanger
       [isRunning, problem.textContent, problem.hidden, submit.disabled, cancel.textContent] = [false, error.message, false, false, 'Cancel'];
       if (isClosed() && !onlyReads) {
         toast(error.message);
+      } else if (!isClosed()) {
+        fieldToCorrect(event.target, error.message)?.focus();
       }
     }
   };

@@ -10,6 +10,9 @@ internal sealed class OrphanSearchRoutes : IAdminRoutes
     // The tool and the console wait twice as long for an answer.
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
 
+    // Counting reads the states, and must leave time for the search.
+    private static readonly TimeSpan CountLimit = Limit / 4;
+
     public IEnumerable<AdminRoute> Routes => [new("GET", "orphans", AdminRights.States, SearchAsync)];
 
     private static async Task<object?> SearchAsync(AdminCall call)
@@ -26,7 +29,7 @@ internal sealed class OrphanSearchRoutes : IAdminRoutes
             );
         (string Kind, Task<Orphan[]> Finding)[] searches =
         [
-            .. stores.Select(store => ("states", FindAsync(store, classes, limit.Token))),
+            .. stores.Select(store => ("states", FindAsync(store, classes, call.Silo.Time, limit.Token))),
             .. services
                 .GetServices<IOrphanSource>()
                 .Select(source => (source.Kind.Name, FindAsync(source, classes, limit.Token))),
@@ -57,23 +60,43 @@ internal sealed class OrphanSearchRoutes : IAdminRoutes
         };
     }
 
-    private static async Task<Orphan[]> FindAsync(StateStore store, GrainClasses.View classes, CancellationToken token)
+    private static async Task<Orphan[]> FindAsync(
+        StateStore store,
+        GrainClasses.View classes,
+        TimeProvider time,
+        CancellationToken token
+    )
     {
         var types = (await store.FindKindsAsync(null, token))
-            .Select(static kind => GrainClasses.DefinitionOf(GrainType.Create(kind.Type)))
-            .Distinct()
-            .Where(type => IsUnclaimed(type, classes))
+            .GroupBy(static kind => GrainClasses.DefinitionOf(GrainType.Create(kind.Type)))
+            .Where(kinds => IsUnclaimed(kinds.Key, classes))
             .ToArray();
         var isRemoved = types is [] ? null : await store.FindRemovedAsync(classes, token);
         const string MadeUp =
             "No release is known to have had such a class, so the application may open these states itself.";
-        return Array.ConvertAll(types, type => new Orphan(
-            "states",
-            $"{type}",
-            store.Provider,
-            null,
-            classes.WhyNeeded(type) ?? (isRemoved!(type) ? null : MadeUp)
-        ));
+        using var counting = new CancellationTokenSource(CountLimit, time);
+        var orphans = new List<Orphan>();
+        foreach (var kinds in types)
+        {
+            var doubt = classes.WhyNeeded(kinds.Key) ?? (isRemoved!(kinds.Key) ? null : MadeUp);
+            var count = await CountAsync(store, kinds, counting.Token);
+            orphans.Add(new Orphan("states", $"{kinds.Key}", store.Provider, count, doubt));
+        }
+
+        return [.. orphans];
+    }
+
+    // Null if the time is over first.
+    private static async Task<long?> CountAsync(StateStore store, IEnumerable<StateKind> kinds, CancellationToken limit)
+    {
+        try
+        {
+            return await kinds.ToAsyncEnumerable().SelectMany(kind => store.ReadItemsAsync(kind, limit)).LongCountAsync(limit);
+        }
+        catch (OperationCanceledException) when (limit.IsCancellationRequested)
+        {
+            return null;
+        }
     }
 
     private static async Task<Orphan[]> FindAsync(
@@ -95,7 +118,7 @@ internal sealed class OrphanSearchRoutes : IAdminRoutes
     /// <param name="Kind">As in the route that deletes them.</param>
     /// <param name="Type">The grain type.</param>
     /// <param name="Provider">The storage provider of states.</param>
-    /// <param name="Count">Their number; null for states, which are not read.</param>
+    /// <param name="Count">Their number; null if states are too many to count in time.</param>
     /// <param name="Doubt">Why they may still be needed; null if they are orphaned.</param>
     private sealed record Orphan(string Kind, string Type, string? Provider, long? Count, string? Doubt);
 }

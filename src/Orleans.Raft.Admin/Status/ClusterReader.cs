@@ -208,6 +208,11 @@ internal sealed class ClusterReader(AdminSilo silo)
         var seen = silo.Local.Opened.Survey.Seen;
         var requests = silo.Local.Opened.Requests;
         var missing = requests.Missing;
+        var unsplittable = seen
+            .Silos.Values.SelectMany(one => one.Report?.Facts?.Splitting ?? [])
+            .Where(family => family.Value.Refusal.Length > 0)
+            .Select(family => family.Key)
+            .ToHashSet(StringComparer.Ordinal);
         return group =>
         {
             var id = new RaftGroupId(group.Name, group.Index);
@@ -218,7 +223,7 @@ internal sealed class ClusterReader(AdminSilo silo)
             );
             return view with
             {
-                CanSplit = silo.Local.HasSlots(id.Name),
+                CanSplit = silo.Local.HasSlots(id.Name) && !unsplittable.Contains(id.Name),
                 Health =
                     unregistered.Contains(id) && view.Leader is null ? GroupHealth.Unregistered
                     : view.Health < GroupHealth.UnderReplicated && missing?.IsShort(id) is true

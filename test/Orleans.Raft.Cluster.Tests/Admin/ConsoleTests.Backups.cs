@@ -48,6 +48,7 @@ public sealed partial class ConsoleTests
         await browser.PressAsync(".card-head button.risky", Enter);
         await browser.TypeAsync("dialog input", "2020-01-05T14:30" + Enter);
         await WaitAsync(browser, "dialog", "has no time zone");
+        Assert.Equal("at", $"{await browser.EvaluateAsync("return document.activeElement.name")}");
         await browser.EvaluateAsync("document.querySelector('dialog input').value = ''");
         await browser.TypeAsync("dialog input", RestorePoints.At(restorePoint).Split(' ')[1] + Enter);
         await WaitAsync(browser, "dialog", $"Restore {restorePoint.Name}?");

@@ -51,6 +51,12 @@ public sealed partial class ConsoleTests
         await browser.OpenAsync(new Uri(url));
         await WaitAsync(browser, "#check", "that were looked up, 0 are missing");
 
+        await browser.OpenAsync(new Uri($"{url}/admin/#/groups?id=raft/0"));
+        await WaitAsync(browser, "main", "Split…");
+        await OpenAsync(browser, "groups?id=orleans-streams-events/0", "Verify…");
+        Assert.DoesNotContain("Split…", await browser.TextAsync("main"), StringComparison.Ordinal);
+
+        await browser.OpenAsync(new Uri(url));
         await PressAsync(browser, "Crash s3");
         await WaitAsync(browser, "#meaning", "are a majority");
         await VisitPagesAsync(static page => page.Working);

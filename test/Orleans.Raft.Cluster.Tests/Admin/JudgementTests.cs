@@ -215,6 +215,24 @@ public sealed class JudgementTests
     }
 
     [Fact]
+    public async Task The_progress_of_a_job_does_not_go_back_when_more_is_left_or_a_second_wait_begins()
+    {
+        using var cancellation = new CancellationTokenSource();
+        var job = new Job(new JobView("id", "kind", "title", "s1", "caller", default), TimeProvider.System, cancellation);
+        var left = new Queue<int>([4, 2, 8, 0, 1, 0]);
+        var shown = new List<string>();
+        await job.WaitAsync(CountAsync);
+        await job.WaitAsync(CountAsync);
+        Assert.Equal(["0/0", "0/4", "2/4", "2/4", "4/4", "4/4"], shown);
+
+        Task<(int, string)> CountAsync()
+        {
+            shown.Add($"{job.View.Done}/{job.View.Total}");
+            return Task.FromResult((left.Dequeue(), ""));
+        }
+    }
+
+    [Fact]
     public void A_silo_leaves_before_it_returns_even_if_another_silo_has_noticed_the_return_first()
     {
         var time = DateTimeOffset.UnixEpoch;

@@ -79,7 +79,7 @@ public sealed class OrphanTests
             "till, which still has 1 stream subscription"
         );
         await ExpectUsageAsync(person, "basket contents", "till state orphaned");
-        Assert.Matches("(?s)states +till +shop +- +yes.*till +- +300 +yes", (await person.RunAsync("orphans")).Output);
+        Assert.Matches("(?s)states +till +shop +1 +yes.*till +- +300 +yes", (await person.RunAsync("orphans")).Output);
         await person.ExpectAsync("reminder list till", 0, "yes");
         var asked = await person.RunAsync(Operator.CommandIn(reminders, "reminder drop"), input: "no\n");
         Assert.Matches("(?s)deletes 300 reminders.*when they left: s2.*Not confirmed", asked.Errors);
