@@ -29,6 +29,7 @@ app.Map("/{**path}", silos.ForwardAsync);
 // The page's buttons. Two of three silos are a majority, so writes stop while two are away.
 using var switching = new SemaphoreSlim(1);
 app.MapGet("/stopped", () => string.Join(',', silos.Stopped));
+app.MapGet("/starting", () => string.Join(',', silos.Starting));
 app.MapPut("/stopped/{name?}", (string? name, CancellationToken aborted) => SwitchAsync(name, kill: false, aborted));
 app.MapPut("/crashed/{name}", (string name, CancellationToken aborted) => SwitchAsync(name, kill: true, aborted));
 

@@ -10,9 +10,14 @@ internal sealed class SiloProcesses(string[] arguments) : IAsyncDisposable
 {
     private readonly Process?[] _processes = new Process?[ThreeSilos.Names.Length];
     private readonly string?[] _urls = new string?[ThreeSilos.Names.Length];
+    private readonly bool[] _isStarting = new bool[ThreeSilos.Names.Length];
     private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false });
 
     public IEnumerable<string> Stopped => ThreeSilos.Names.Where((_, silo) => _urls[silo] is null);
+
+    /// <summary>Those of the stopped silos whose process runs, and is not ready yet.</summary>
+    public IEnumerable<string> Starting =>
+        ThreeSilos.Names.Where((_, silo) => _urls[silo] is null && _isStarting[silo]);
 
     /// <summary>Starts all that are away at once, since the first start needs every silo.</summary>
     public Task StartAsync() =>
@@ -131,6 +136,14 @@ internal sealed class SiloProcesses(string[] arguments) : IAsyncDisposable
             }
         };
         process.BeginOutputReadLine();
-        await ready.Task;
+        _isStarting[silo] = true;
+        try
+        {
+            await ready.Task;
+        }
+        finally
+        {
+            _isStarting[silo] = false;
+        }
     }
 }

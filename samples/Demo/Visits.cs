@@ -1,5 +1,6 @@
 using Orleans.Streams;
 using Orleans.Streams.Core;
+using WebSilo;
 
 namespace Demo;
 
@@ -25,15 +26,23 @@ public sealed class VisitGrain([PersistentState("visit", "raft")] IPersistentSta
     }
 }
 
-/// <summary>Follows the stream of visits, and keeps the latest one.</summary>
+/// <summary>Follows the stream of visits, and keeps the latest one. Its reminder counts the minutes in which the demo runs.</summary>
 [ImplicitStreamSubscription("visits")]
 public sealed class LatestVisitGrain([PersistentState("latest", "raft")] IPersistentState<Visit> latest)
     : Grain,
         IGrainWithStringKey,
-        IStreamSubscriptionObserver
+        IStreamSubscriptionObserver,
+        IRemindable
 {
-    public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) =>
-        handleFactory
+    private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
+
+    public Task ReceiveReminder(string reminderName, TickStatus status) =>
+        GrainFactory.GetGrain<ICounterGrain>("minutes").Add();
+
+    public async Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory)
+    {
+        await this.RegisterOrUpdateReminder("count-minutes", Minute, Minute);
+        await handleFactory
             .Create<Visit>()
             .ResumeAsync(
                 (visit, _) =>
@@ -42,4 +51,5 @@ public sealed class LatestVisitGrain([PersistentState("latest", "raft")] IPersis
                     return latest.WriteStateAsync();
                 }
             );
+    }
 }

@@ -27,7 +27,7 @@ public sealed partial class ConsoleTests
         ("states?type=visit", "Key in the program", Unknown),
         ("indexes", "by-number", Unknown),
         ("moves", "No provider declares a move", "No answer from"),
-        ("reminders", "No reminder matches", Unknown),
+        ("reminders", "count-minutes", Unknown),
         ("journals", "keeps no journals", "keeps no journals"),
         ("streams?list=events", "visits/all", Unknown),
         ("streams?provider=events&namespace=visits&key=all", "latestvisit/all", Unknown),
@@ -80,8 +80,10 @@ public sealed partial class ConsoleTests
         using var http = new HttpClient { BaseAddress = new Uri(url) };
         var starting = http.PutAsync(new Uri("/stopped", UriKind.Relative), null);
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(300));
+        var wasStarting = false;
         while (await pace.WaitForNextTickAsync() && !starting.IsCompleted)
         {
+            wasStarting |= await http.GetStringAsync(new Uri("/starting", UriKind.Relative)) == "s2,s3";
             var status = await http.GetStringAsync(new Uri("/admin/api/v1/status", UriKind.Relative));
             Assert.DoesNotMatch("Exception|   at ", status);
             var now = JsonNode.Parse(status)!;
@@ -97,6 +99,7 @@ public sealed partial class ConsoleTests
         }
 
         (await starting).EnsureSuccessStatusCode();
+        Assert.True(wasStarting, "The demo has never said that s2 and s3 are starting.");
         await WaitAsync(browser, "#side", "Healthy");
         await Until.AsyncTrue(() => CountAsync(browser, "main .notice.bad"), static errors => errors == 0);
         await VisitPagesAsync(static page => page.Working);
