@@ -26,7 +26,7 @@ public sealed class VisitGrain([PersistentState("visit", "raft")] IPersistentSta
     }
 }
 
-/// <summary>Follows the stream of visits, and keeps the latest one. Its reminder counts the minutes in which the demo runs.</summary>
+/// <summary>Follows the stream of visits, and keeps the latest one. Its reminder counts the minutes.</summary>
 [ImplicitStreamSubscription("visits")]
 public sealed class LatestVisitGrain([PersistentState("latest", "raft")] IPersistentState<Visit> latest)
     : Grain,

@@ -104,7 +104,7 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
                 var (left, message) = await countLeft().WaitAsync(Token);
                 var total = Math.Max(_view.Total, left);
 
-                // More may turn out to be left, or a further wait may begin. The progress then rests until it is overtaken.
+                // More may turn out to be left, or a further wait may begin. The progress then stays where it is.
                 var done = Math.Max(_view.Done, total - left);
                 var isFurther = done * _view.Total >= _view.Done * total;
                 Report(isFurther ? done : _view.Done, isFurther ? total : _view.Total, message);

@@ -120,12 +120,20 @@ internal sealed class BackupRoutes : IAdminRoutes
     // Its files don't tell a backup that is being written from one that was interrupted, so its silo is asked.
     private static async Task<Guid[]> FindBeingWrittenAsync(BackupPeers peers, IEnumerable<RaftBackup> backups)
     {
-        RaftBackup[] incomplete = [.. backups.Where(one => one is { Problem: not null, Silo.Length: > 0 }).DistinctBy(one => one.Id)];
+        RaftBackup[] incomplete =
+        [
+            .. backups.Where(one => one is { Problem: not null, Silo.Length: > 0 }).DistinctBy(one => one.Id),
+        ];
         var answers = await Task.WhenAll(incomplete.Select(one => peers.IsRunningAsync(one.Silo, one.Id)));
         return [.. incomplete.Where((_, place) => answers[place] is true).Select(one => one.Id)];
     }
 
-    private static JsonNode Describe(RaftBackup backup, IEnumerable<string> silos, BackupMetadata metadata, bool isBeingWritten)
+    private static JsonNode Describe(
+        RaftBackup backup,
+        IEnumerable<string> silos,
+        BackupMetadata metadata,
+        bool isBeingWritten
+    )
     {
         var node = ListedBackups.Describe(backup, metadata, AdminJson.Options);
         node["isBeingWritten"] = isBeingWritten;

@@ -91,7 +91,10 @@ internal sealed class OrphanSearchRoutes : IAdminRoutes
     {
         try
         {
-            return await kinds.ToAsyncEnumerable().SelectMany(kind => store.ReadItemsAsync(kind, limit)).LongCountAsync(limit);
+            return await kinds
+                .ToAsyncEnumerable()
+                .SelectMany(kind => store.ReadItemsAsync(kind, limit))
+                .LongCountAsync(limit);
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested)
         {

@@ -21,7 +21,7 @@ internal sealed class AbsenceLog
     private Dictionary<string, Absence> _absent = [];
     private ClusterMembershipSnapshot? _membership;
 
-    /// <summary>Takes the present membership and the last survey. It watches the survey's silos, and the drained ones.</summary>
+    /// <summary>Takes the present membership, and watches the last survey's silos and the drained ones.</summary>
     public SiloPresenceHistory Observe(
         ClusterMembershipSnapshot membership,
         Observations seen,

@@ -62,7 +62,9 @@ internal sealed class SiloMonitor(IServiceProvider services, LocalRaft raft, ILo
         raft.IsOpen ? new SiloUsage(_busiest, folders) { Loads = _loads }.With(_contents.ReadUsage()) : null;
 
     private IEnumerable<string> FindDrained() =>
-        (raft.Opened.Catalog.Current?.Silos ?? []).Where(static one => one.AwaitsRemoval).Select(static one => one.Silo);
+        (raft.Opened.Catalog.Current?.Silos ?? [])
+            .Where(static one => one.AwaitsRemoval)
+            .Select(static one => one.Silo);
 
     private void SampleBusiest()
     {

@@ -90,7 +90,7 @@ internal sealed record GroupView(
     /// <summary>True if a replica was placed by hand, so that the autopilot only repairs and drains the group.</summary>
     public bool IsPinned { get; init; }
 
-    /// <summary>True for groups of grain states, reminders and journals, unless a silo says that they never split.</summary>
+    /// <summary>True for groups of grain states, reminders and journals, unless they never split.</summary>
     public bool CanSplit { get; init; }
 
     /// <summary>The last comparison of its replicas; null before the first.</summary>

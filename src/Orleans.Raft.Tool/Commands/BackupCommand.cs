@@ -291,7 +291,9 @@ internal sealed class BackupCommand : IRemoteCommand
                     $"The cluster {Lineage.Show(backup.Cluster)} {RestorePointTexts.Descent(backup.Origin!)}."
                 )
                 .Distinct(),
-            .. all.Items("backups").Where(backup => !backup.Is("isBeingWritten")).Select(backup => backup.Text("problem")),
+            .. all.Items("backups")
+                .Where(backup => !backup.Is("isBeingWritten"))
+                .Select(backup => backup.Text("problem")),
             .. all.Items("places")
                 .GroupBy(place =>
                     place["failure"] is { } failure ? $"are not listed: {failure}" : $"are in {place["place"]}"

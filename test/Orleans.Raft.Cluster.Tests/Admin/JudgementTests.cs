@@ -198,8 +198,15 @@ public sealed class JudgementTests
     {
         var groups = new GroupCounts(3, 0, 0, 0, 0, Unavailable: 3);
         Finding[] starts = [Diagnosis.OfStart("s2"), Diagnosis.OfStart("s3")];
-        var starting = Headline.Of([Outage(Remedies.CatalogLost("/data")), .. starts], groups, Silos(SiloState.Joining));
-        Assert.Equal("Reads and writes fail in 3 of 3 groups without s2, s3. Those silos are starting.", starting!.Effect);
+        var starting = Headline.Of(
+            [Outage(Remedies.CatalogLost("/data")), .. starts],
+            groups,
+            Silos(SiloState.Joining)
+        );
+        Assert.Equal(
+            "Reads and writes fail in 3 of 3 groups without s2, s3. Those silos are starting.",
+            starting!.Effect
+        );
 
         var silent = Headline.Of([Outage(Remedies.Unanswered("s2, s3"))], groups, Silos(SiloState.Suspect));
         Assert.EndsWith("as by a silo that is starting.", silent!.Effect, StringComparison.Ordinal);
@@ -211,14 +218,22 @@ public sealed class JudgementTests
         static Finding Outage(Remedy remedy) => Finding.Unavailable("There is no majority.", remedy);
 
         static SiloView[] Silos(SiloState others) =>
-            [new("s1", SiloState.Live, null, 0, 3, ""), new("s2", others, null, 0, 3, ""), new("s3", others, null, 0, 3, "")];
+            [
+                new("s1", SiloState.Live, null, 0, 3, ""),
+                new("s2", others, null, 0, 3, ""),
+                new("s3", others, null, 0, 3, ""),
+            ];
     }
 
     [Fact]
     public async Task The_progress_of_a_job_does_not_go_back_when_more_is_left_or_a_second_wait_begins()
     {
         using var cancellation = new CancellationTokenSource();
-        var job = new Job(new JobView("id", "kind", "title", "s1", "caller", default), TimeProvider.System, cancellation);
+        var job = new Job(
+            new JobView("id", "kind", "title", "s1", "caller", default),
+            TimeProvider.System,
+            cancellation
+        );
         var left = new Queue<int>([4, 2, 8, 0, 1, 0]);
         var shown = new List<string>();
         await job.WaitAsync(CountAsync);

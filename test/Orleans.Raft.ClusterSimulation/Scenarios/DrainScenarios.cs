@@ -35,7 +35,10 @@ internal static class DrainScenarios
         var moves = CatalogGroups
             .All(silos.Cluster.Catalog!)
             .Select(static group => new CatalogStep.Move(new PlacementChange(group, [], ["s2"])));
-        var drain = new CatalogChange(null, [.. moves, new CatalogStep.Retire("s2"), new CatalogStep.AwaitRemoval("s2")]);
+        var drain = new CatalogChange(
+            null,
+            [.. moves, new CatalogStep.Retire("s2"), new CatalogStep.AwaitRemoval("s2")]
+        );
         var third = silos[2].Local.Opened;
         Assert.True(await silos[2].Process.CallAsync(() => third.Control.ProposeAsync(drain, default)));
         await world.WaitAsync(Seconds(10));
