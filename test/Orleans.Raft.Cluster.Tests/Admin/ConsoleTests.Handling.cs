@@ -127,11 +127,7 @@ public sealed partial class ConsoleTests
         );
         await (kind is "s3" ? Task.CompletedTask : azure.CreateAsync());
         var key = RestorePoints.NewKey();
-        await using var scene = new AdminScene(silos: 1, founders: 1, groups: 1, (orleans, _) =>
-            (
-                kind is "s3" ? orleans.UseRaftS3Backups(s3, S3Server.Bucket) : orleans.UseRaftAzureBackups(azure)
-            ).ConfigureRaftBackups(options => (options.Keys["2027"], options.EncryptWith) = (key, "2027"))
-        );
+        await using var scene = NewScene();
         await scene.StartAsync(0);
         await scene.Grains.GetGrain<IBasketGrain>("alice").AddAsync("tea");
         await SignInAsync(browser, scene);
@@ -152,9 +148,27 @@ public sealed partial class ConsoleTests
         );
         var found = await scene.RunAsync(["backup", "verify", "--at", $"{latest}"]);
         Assert.True(found.Code == 0, $"{found}");
+
+        // Only the object store can tell another cluster of the erasure.
+        await scene.ExpectAsync("erase basket alice --note T-1 --yes");
+        await using (var restored = NewScene())
+        {
+            await restored.StartAsync(0);
+            await restored.ExpectAsync("restore first --yes", 0, "It has repeated 1 erasure");
+            await restored.ExpectAsync("state list basket", 0, "No state matches");
+            await restored.ExpectAsync("erase list --json", 0, "T-1");
+        }
+
         await PressAsync(browser, "Delete…");
         await browser.TypeAsync("dialog input", "delete" + Enter);
         await WaitAsync(browser, "main", "No running silo has a backup");
+
+        AdminScene NewScene() =>
+            new(silos: 1, founders: 1, groups: 1, (orleans, _) =>
+                (
+                    kind is "s3" ? orleans.UseRaftS3Backups(s3, S3Server.Bucket) : orleans.UseRaftAzureBackups(azure)
+                ).ConfigureRaftBackups(options => (options.Keys["2027"], options.EncryptWith) = (key, "2027"))
+            );
     }
 
     [SkippableFact]
