@@ -14,7 +14,9 @@ namespace Orleans.Raft;
 /// future are kept beside those until their time has come, so that they push out no others. For any other GUID or
 /// text, use <see cref="TryAddKey"/>.
 /// </remarks>
+#pragma warning disable ORLEANS0004 // Block serializes the field of the ids.
 [GenerateSerializer, Alias("Orleans.Raft.RecentCalls")]
+#pragma warning restore ORLEANS0004
 public sealed class RecentCalls
 {
     private const int MaxIds = 16_384;
