@@ -535,12 +535,7 @@ public sealed class LayoutTests
             "new() { V = [1] }",
             Hooked("[0] List<int> V {;} HashSet<int> _all;", "_all = [.. V]")
         ),
-        Private("cache that a query fills", "+++", "public object Use() => (_p ??= [.. V]).Contains(1);"),
-        Private(
-            "cache that is reset",
-            "+++",
-            "public object Use() => _p ??= V.ToList(); public void Add(int n) { V.Add(n); _p = null; }"
-        ),
+        Private("cache that a query fills", "---", "public object Use() => (_p ??= [.. V]).Contains(1);"),
         Private(
             "field behind an ignored property",
             "+++",
@@ -551,9 +546,6 @@ public sealed class LayoutTests
             "---",
             "[Nj.JsonIgnore, Sj.JsonIgnore] public int Count => _p.Count; public void Use() => _p = [5];"
         ),
-        Private("list that is created late", "---", "public object Use() { (_p ??= []).Add(V[0]); return V; }"),
-        Private("copy that a command keeps", "---", "public void Use() { _p ??= [.. V]; V.Clear(); }"),
-        Private("copy that is kept beside a change", "---", "public object Use() { _p ??= [.. V]; return V = []; }"),
         new(
             "field for another serializer behind an ignored property",
             "-+-",

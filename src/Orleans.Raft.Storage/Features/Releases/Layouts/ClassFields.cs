@@ -74,7 +74,7 @@ internal sealed class ClassFields
         var unstored = fields
             .Where(one => !touched.Contains(one) && StateComparison.IsOfApplication(type) && !IsConstant(one, varying))
             .ToList();
-        Temporary = [.. unstored.Where(one => !hooked.Contains(one) && IsTemporary(one, touched))];
+        Temporary = [.. unstored.Where(one => !hooked.Contains(one) && IsTemporary(one))];
         Upgraded = [.. hooked.Except(unstored)];
         Filled.UnionWith(unstored.Where(hooked.Contains));
         Lost =
@@ -96,7 +96,7 @@ internal sealed class ClassFields
     /// <summary>The fields in which a setter or a hook may replace a zero or a null during a read.</summary>
     public HashSet<FieldInfo> Filled { get; } = [];
 
-    /// <summary>The private fields that the class's code shows not to be meant for storing.</summary>
+    /// <summary>The private fields behind ignored properties.</summary>
     public FieldInfo[] Temporary { get; }
 
     public FieldInfo[] Lost { get; }
@@ -115,7 +115,7 @@ internal sealed class ClassFields
         && (instruction.Code != OpCodes.Ldfld || !SimpleValues.IsSimple(Nullable.GetUnderlyingType(type) ?? type));
 
     // An attribute of the field itself may be meant to store it, as with another serializer.
-    private static bool IsTemporary(FieldInfo field, HashSet<FieldInfo> stored)
+    private static bool IsTemporary(FieldInfo field)
     {
         var isMarked = field.CustomAttributes.Any(static one =>
             one.AttributeType.Namespace != typeof(CompilerGeneratedAttribute).Namespace
@@ -125,7 +125,7 @@ internal sealed class ClassFields
             return false;
         }
 
-        return IsBehindIgnoredProperty(field) || IsCache(field, stored);
+        return IsBehindIgnoredProperty(field);
     }
 
     private static bool IsBehindIgnoredProperty(FieldInfo field) =>
@@ -133,71 +133,6 @@ internal sealed class ClassFields
             .DeclaringType!.GetProperties(StateComparison.Own)
             .Where(one => one.Name.Equals(field.Name.TrimStart('_'), StringComparison.OrdinalIgnoreCase))
             .Any(static one => one.GetCustomAttributes().Any(StateShapes.Excludes));
-
-    // A cache is null until a query computes it from stored members, as in "_lookup ??= [.. Names]".
-    private static bool IsCache(FieldInfo field, HashSet<FieldInfo> stored)
-    {
-        if (field.FieldType.IsValueType && Nullable.GetUnderlyingType(field.FieldType) is null)
-        {
-            return false;
-        }
-
-        var owner = field.DeclaringType!;
-        var methods = owner
-            .GetNestedTypes(StateComparison.Own)
-            .Prepend(owner)
-            .SelectMany(static one => one.GetMembers(StateComparison.Own | BindingFlags.Static))
-            .OfType<MethodBase>();
-        var isFilled = false;
-        foreach (var method in methods)
-        {
-            var code = MethodCode.Of(method).ToList();
-            for (var at = 1; at < code.Count; at++)
-            {
-                if (code[at].Code != OpCodes.Stfld || !Uses(code[at], field) || code[at - 1].Code == OpCodes.Ldnull)
-                {
-                    continue;
-                }
-
-                var afterTest = code[..at]
-                    .SkipWhile(one => !Uses(one, field))
-                    .SkipWhile(static one => one.Code.FlowControl is not FlowControl.Cond_Branch);
-                if (!IsQuery(method, field) || !afterTest.Any(one => Reads(one, stored)))
-                {
-                    return false;
-                }
-
-                isFilled = true;
-            }
-        }
-
-        return isFilled;
-    }
-
-    // It has a result, and sets no other field of the class.
-    private static bool IsQuery(MethodBase method, FieldInfo cache) =>
-        method is MethodInfo query
-        && query.ReturnType != typeof(void)
-        && !MethodCode
-            .Reached(method)
-            .Any(one =>
-                one.Code == OpCodes.Stfld
-                && ((FieldInfo)one.Operand).DeclaringType == cache.DeclaringType
-                && !Uses(one, cache)
-            );
-
-    private static bool Uses(Instruction instruction, FieldInfo field) =>
-        instruction.Operand is FieldInfo used && used.HasSameMetadataDefinitionAs(field);
-
-    private static bool Reads(Instruction instruction, HashSet<FieldInfo> stored)
-    {
-        if (instruction.Operand is MethodInfo called && StateComparison.IsOfApplication(called.DeclaringType!))
-        {
-            return MethodCode.Reached(called).Any(one => stored.Any(field => Uses(one, field)));
-        }
-
-        return stored.Any(field => Uses(instruction, field));
-    }
 
     // JSON stores its entries beside the members.
     private static bool IsExtensionData(FieldInfo field) =>
