@@ -590,7 +590,13 @@ public sealed class LayoutTests
             """new() { V = new() { Name = "x" } }""",
             Holding("Lines") + "[G] class Lines : List<int> { [0] string Name {;} }" + Before("new() { V = [] }")
         ),
-        new("list that begins with an element", "+w+", "new()", "[G] class S { [0] List<int> V {;} = [7]; }"),
+        new(
+            "list that begins with an element",
+            "+-+",
+            Paid,
+            Cents,
+            Cents.Replace("Cents {;}", "Cents {;} [2] List<int> V {;} = [7];")
+        ),
         new(
             "omitted value that is not the initial one",
             "+w+",

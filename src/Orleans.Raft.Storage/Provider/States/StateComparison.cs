@@ -238,6 +238,11 @@ internal sealed class StateComparison
                 {
                     part.Scope ??= place;
                 }
+                else if (step is ".CommittedState" or ".State")
+                {
+                    // The state in a wrapper may itself be a collection.
+                    part.Scope ??= part;
+                }
 
                 _open.Enqueue((one, other, part));
             }

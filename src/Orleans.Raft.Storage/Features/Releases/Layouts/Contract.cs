@@ -1,3 +1,4 @@
+using System.Collections;
 using System.Collections.Concurrent;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
@@ -237,9 +238,23 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
             IsAbstract = type.IsAbstract,
             Unstored = fields.Unstored,
             IsExact = fields.AreAllExact,
-            Faults = [.. fields.Lost.Select(one => $"{StateComparison.FullNameOf(one)} is not stored. {HowToStore}")],
+            Faults =
+            [
+                .. fields.Lost.Select(one => $"{StateComparison.FullNameOf(one)} is not stored. {HowToStore}"),
+                .. from one in members.Zip(layouts)
+                where one.Second.Merges && KeepsDuplicates(one.First.Type)
+                select $"{StateShapes.NameOf(type)}.{one.Second.Name} gains its initial elements with each read. Let "
+                    + "it begin empty.",
+            ],
         };
     }
+
+    // A read back does not show what such a list gains if a hook uses it, because the hook may change it on purpose.
+    private static bool KeepsDuplicates(Type type) =>
+        type.IsAssignableTo(typeof(IEnumerable))
+        && !type.IsAssignableTo(typeof(IDictionary))
+        && StateShapes.ElementOf(type) is { } element
+        && !type.IsAssignableTo(typeof(ISet<>).MakeGenericType(element));
 
     /// <summary>The subclasses of a type by their stored names; null if it has none.</summary>
     protected SortedDictionary<string, string>? SubclassesOf(IEnumerable<(string Name, Type Type)> subclasses) =>

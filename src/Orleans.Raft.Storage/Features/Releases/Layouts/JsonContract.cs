@@ -21,6 +21,14 @@ internal abstract class JsonContract(IGrainStorageSerializer serializer, StateSh
             .OfType<T>()
             .FirstOrDefault();
 
+    /// <summary>A type of .NET or Orleans. A layout lists those that are not exact, so its tag depends on this.</summary>
+    protected static TypeLayout PlainOf(Type type) =>
+        TypeLayout.Plain with
+        {
+            IsExact =
+                SimpleValues.IsSimple(type) || type == typeof(byte[]) || type.IsAssignableTo(typeof(IAddressable)),
+        };
+
     protected static string[] WithoutConstructor(Type type) =>
         [
             $"{StateShapes.NameOf(type)} can't be read, because the serializer has no constructor for it. Give it a "

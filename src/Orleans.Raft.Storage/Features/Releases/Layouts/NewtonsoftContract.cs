@@ -76,7 +76,7 @@ internal sealed class NewtonsoftContract(IGrainStorageSerializer serializer, Jso
             IsPlain(type) && !json.Converters.Any(one => StateShapes.MayBeStored(one.GetType()) && one.CanConvert(type))
         )
         {
-            return TypeLayout.Plain;
+            return PlainOf(type);
         }
 
         var contract = json.ContractResolver.ResolveContract(type);

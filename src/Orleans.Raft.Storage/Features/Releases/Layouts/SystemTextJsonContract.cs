@@ -70,7 +70,7 @@ internal sealed class SystemTextJsonContract(
             IsPlain(type) && !json.Converters.Any(one => StateShapes.MayBeStored(one.GetType()) && one.CanConvert(type))
         )
         {
-            return TypeLayout.Plain;
+            return PlainOf(type);
         }
 
         var info = json.GetTypeInfo(type);
