@@ -69,6 +69,9 @@ internal sealed class StoredGroupConstants(GroupOrigin origin)
         return constants;
     }
 
+    /// <summary>The facts in rows that may be older than their generation, and so must not reach the cache.</summary>
+    public GroupConstants AsOf(GenerationRows rows) => Decode(rows.Get(GroupConstants.Key));
+
     /// <summary>The facts as of a view.</summary>
     public GroupConstants Of(QueryView view) => Decode(view.Get(GroupConstants.Key));
 

@@ -10,24 +10,63 @@ internal sealed partial class BackedStateMachine
     private async Task<IndexPage> ReadIndexAsync(ReplicaRowsLocation place, IndexRead read)
     {
         StoredIndex? index = null;
-        var page = IndexViews.Read(place.Rows, read, now =>
-        {
-            var constants = _machine.StoredConstants.Of(now);
-            var layout = _machine.Layout;
-            var definition = IndexReads.Read(
-                now,
-                constants,
-                layout,
-                new IndexRead(IndexReadKind.Definition, read.Index)
-            );
-            index = definition.Index;
-            return IndexReads.Read(now, constants, layout, read);
-        });
+        var page = await ReadRowsAsync(place, read, ReadPage).ConfigureAwait(false);
         if (page.Result is not IndexReadResult.Done || index is null)
         {
             return page;
         }
 
+        try
+        {
+            return await FillAsync(place, index, read, page).ConfigureAwait(false);
+        }
+        catch (Exception) when (read.View == Guid.Empty)
+        {
+            // No caller has learned of the view.
+            place.Rows.Views.Close(page.View);
+            throw;
+        }
+
+        IndexPage ReadPage(GenerationRows now)
+        {
+            var constants = _machine.StoredConstants.AsOf(now);
+            var definition = new IndexRead(IndexReadKind.Definition, read.Index);
+            index = IndexReads.Read(now, constants, _machine.Layout, definition).Index;
+            return IndexReads.Read(now, constants, _machine.Layout, read);
+        }
+    }
+
+    // Totals scan many entries, for which the replica's loop must not wait.
+    private async ValueTask<IndexPage> ReadRowsAsync(
+        ReplicaRowsLocation place,
+        IndexRead read,
+        Func<GenerationRows, IndexPage> readPage
+    )
+    {
+        if (read.Kind is not IndexReadKind.Totals)
+        {
+            return IndexViews.Read(place.Rows, read, readPage);
+        }
+
+        var page = await Platform
+            .Current.RunOnOwnThread(() => IndexViews.Read(place.Rows, read, readPage))
+            .ConfigureAwait(false);
+        if (_place != place)
+        {
+            place.Rows.Views.Close(page.View);
+            throw Replaced();
+        }
+
+        return page;
+    }
+
+    private async Task<IndexPage> FillAsync(
+        ReplicaRowsLocation place,
+        StoredIndex index,
+        IndexRead read,
+        IndexPage page
+    )
+    {
         var (pending, morePending) = await FillAsync(place, index, page.Pending, IndexPage.MaxPendingBytes, false)
             .ConfigureAwait(false);
         if (!morePending.IsEmpty)

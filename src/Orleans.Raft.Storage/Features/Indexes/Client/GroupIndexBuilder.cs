@@ -77,6 +77,11 @@ internal sealed class GroupIndexBuilder(IndexGroups groups, LocalIndexes indexes
     /// <param name="isLeader">Whether this silo leads the group, or has another reason not to wait for others.</param>
     public async Task<IndexBuilderRole> LookAsync(Func<IndexRead, Task<IndexPage>> peek, bool isLeader)
     {
+        if (groups.WaitsForUpgrade(index.Stored))
+        {
+            return IndexBuilderRole.Watch;
+        }
+
         var isInCharge = _inCharge is { HasPassed: false };
         if (await FindWorkAsync(peek) is not { } work)
         {

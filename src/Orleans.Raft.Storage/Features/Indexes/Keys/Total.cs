@@ -106,7 +106,16 @@ internal sealed class Total(ColumnShape column)
 
     /// <exception cref="OverflowException">The sum does not fit the type.</exception>
     public T Sum<T>()
-        where T : INumber<T> => IsFloating ? T.CreateChecked(_floating) : Parse<T>(SumText);
+        where T : INumber<T>
+    {
+        var sum = IsFloating ? T.CreateChecked(_floating) : Parse<T>(SumText);
+        if (T.IsInfinity(sum) && double.IsFinite(_floating))
+        {
+            throw new OverflowException();
+        }
+
+        return sum;
+    }
 
     /// <summary>The average; null if there is no value.</summary>
     public T? Average<T>()

@@ -18,7 +18,7 @@ internal sealed class IndexReadHandler(StoredGroupConstants storedConstants, IRo
         if (read.Kind is IndexReadKind.Totals)
         {
             return IndexViews
-                .Read(rows, read, then => IndexReads.Read(then, storedConstants.Of(then), layout, read))
+                .Read(rows, read, then => IndexReads.Read(then, storedConstants.AsOf(then), layout, read))
                 .Encode();
         }
 

@@ -26,10 +26,16 @@ internal sealed class IndexReads
 
     /// <summary>How much a query reads.</summary>
     public static QueryScope ReachOf(in IndexRead read) =>
-        read.Kind is IndexReadKind.Definition ? QueryScope.Row
-        : read is { MaxRows: <= FewRows, Parts: null, Range.From.Span: [] or [(byte)IndexKeyKind.Value, ..] }
-            ? QueryScope.Ranges
-        : QueryScope.Page;
+        read switch
+        {
+            { Kind: IndexReadKind.Definition } => QueryScope.Row,
+
+            // Also the end of a view, which waits for the scan that uses it.
+            { Kind: IndexReadKind.Totals } => QueryScope.Page,
+            { MaxRows: <= FewRows, Parts: null, Range.From.Span: [] or [(byte)IndexKeyKind.Value, ..] } =>
+                QueryScope.Ranges,
+            _ => QueryScope.Page,
+        };
 
     /// <summary>Reads a page. Payloads that are kept elsewhere are filled in afterwards.</summary>
     public static IndexPage Read(GenerationRows rows, GroupConstants constants, IRowLayout layout, IndexRead read)
