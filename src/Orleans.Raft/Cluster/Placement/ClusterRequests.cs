@@ -399,7 +399,22 @@ internal sealed partial class ClusterRequests(
         var changes = ClusterPlanner.Retire(catalog, silo, members.IsActive, settings.Errors);
 
         // A silo that is down adds nothing to a majority. Silos that are gone for good must not keep each other in service.
-        string[] awaited = IsDown(silo) ? [] : [.. changes.SelectMany(AwaitedBy).Distinct()];
+        if (IsDown(silo))
+        {
+            return changes;
+        }
+
+        // Other successors may be up. But one that has missed an answer must not cost a copy.
+        if (changes.SelectMany(AwaitedBy).Any() && CountSuccessors(changes) > 0)
+        {
+            var around = ClusterPlanner.Retire(catalog, silo, other => !IsDown(other), settings.Errors);
+            if (CountSuccessors(around) == CountSuccessors(changes))
+            {
+                changes = around;
+            }
+        }
+
+        string[] awaited = [.. changes.SelectMany(AwaitedBy).Distinct()];
         if (awaited.Length > 0)
         {
             throw settings.Errors.Busy(
@@ -409,6 +424,8 @@ internal sealed partial class ClusterRequests(
         }
 
         return changes;
+
+        static int CountSuccessors(ImmutableArray<PlacementChange> plan) => plan.Sum(static one => one.Add.Length);
 
         string[] AwaitedBy(PlacementChange change)
         {
@@ -423,7 +440,13 @@ internal sealed partial class ClusterRequests(
         return new()
         {
             TakeBack = takeBack,
-            Changes = ClusterPlanner.Admit(After(catalog, takeBack), silo, FactorOf, settings.Errors),
+            Changes = ClusterPlanner.Admit(
+                After(catalog, takeBack),
+                silo,
+                FactorOf,
+                settings.Errors,
+                !takeBack.IsEmpty
+            ),
             Admit = silo,
         };
     }

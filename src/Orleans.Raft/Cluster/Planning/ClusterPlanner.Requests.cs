@@ -16,11 +16,13 @@ internal static partial class ClusterPlanner
     /// <param name="configured">How many replicas a family's groups should have, as configured now.</param>
     /// <param name="errors">Makes the busy error, for a group that lacks a replica while its former replica on the silo
     /// is still leaving.</param>
+    /// <param name="keepsReplicas">Whether the request takes a drain back, which no such group may prevent.</param>
     public static ImmutableArray<PlacementChange> Admit(
         Catalog catalog,
         string silo,
         Func<string, int> configured,
-        IGroupErrors errors
+        IGroupErrors errors,
+        bool keepsReplicas = false
     )
     {
         RequireWilling(catalog.BindingOf(silo), errors);
@@ -32,7 +34,7 @@ internal static partial class ClusterPlanner
             var load = LoadOf(placements);
             load.TryAdd(silo, 0);
             var lacking = placements.Where(placement => Lacks(catalog, placement, configured)).ToArray();
-            if (lacking.FirstOrDefault(placement => IsLeaving(placement, silo)) is { } waiting)
+            if (!keepsReplicas && lacking.FirstOrDefault(placement => IsLeaving(placement, silo)) is { } waiting)
             {
                 throw StillLeaving(waiting, silo, errors);
             }
@@ -55,7 +57,7 @@ internal static partial class ClusterPlanner
 
     /// <summary>
     /// Plans the end of a drain: the replicas that the silo still has stay, and their successors are called off. A move
-    /// whose successor already votes is finished, and so is that of a damaged replica
+    /// whose successor already votes is finished, and so is that of a replica that is damaged or does not answer
     /// (docs/safety/liveness.md#drains).
     /// </summary>
     /// <param name="catalog">What is decided.</param>
@@ -78,7 +80,8 @@ internal static partial class ClusterPlanner
         foreach (var group in new ObservedCluster(catalog, seen).Groups)
         {
             var own = group.Replicas.LastOrDefault(one => one.Placed.Silo == silo && one.Placed.Store == binding.Store);
-            if (own is not { Placed.IsLeaving: true } || group.IsMarked(own) || own.Report is { Fault.Length: > 0 })
+            var isFaulted = own?.Report is { Fault: not ("" or WireTexts.Hangs) };
+            if (own is not { Placed.IsLeaving: true } || group.IsMarked(own) || isFaulted)
             {
                 continue;
             }
@@ -88,7 +91,10 @@ internal static partial class ClusterPlanner
             {
                 steps.Add(keep);
             }
-            else if (group.Replicas.LastOrDefault(static one => one.IsComing) is { } successor)
+            else if (
+                own.Report is not null
+                && group.Replicas.LastOrDefault(static one => one.IsComing) is { } successor
+            )
             {
                 steps.Add(keep);
                 steps.Add(new CatalogStep.Move(new PlacementChange(group.Id, [], [successor.Silo.Name])));
