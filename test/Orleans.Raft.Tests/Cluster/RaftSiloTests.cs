@@ -13,6 +13,7 @@ namespace Orleans.Raft.Tests.Hosting;
 /// <summary>
 /// Silos without Orleans: a control group, and the families of groups that a test adds.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class RaftSiloTests : IAsyncLifetime
 {
     // The first one's name contains the name of a refusal.

@@ -3,6 +3,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
+[Trait("Pace", "Light")]
 public sealed class RoundLoopTests
 {
     [Fact]

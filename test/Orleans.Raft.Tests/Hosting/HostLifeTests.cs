@@ -19,6 +19,7 @@ namespace Orleans.Raft.Tests.Hosting;
 /// <summary>
 /// A silo's Raft host on its own: the services of a silo that is never started, and the stages of its life one by one.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloLifecycle
 {
     private readonly GatedLogStore _disk = new(new MemoryLogStore());

@@ -10,6 +10,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>What hosts make of replicas that leave, on two silos in one process.</summary>
+[Trait("Pace", "Light")]
 public sealed class LeavingSilosTests
 {
     private readonly LastingDirectory[] _directories = [new(), new()];

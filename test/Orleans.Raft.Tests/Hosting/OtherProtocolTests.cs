@@ -15,6 +15,7 @@ namespace Orleans.Raft.Tests.Hosting;
 /// Silos of the first release and of this one in one cluster: this one takes nothing from the other, and names
 /// the remedy. The bytes were recorded with the 0.1.0 preview.
 /// </summary>
+[Trait("Pace", "Light")]
 public sealed class OtherProtocolTests : IDisposable
 {
     // A batch with a heartbeat, from the silo old-1.

@@ -6,6 +6,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>What becomes of a cluster of two that was recovered from one.</summary>
+[Trait("Pace", "Light")]
 public sealed class RecoveredClusterTests
 {
     private readonly LastingDirectory[] _directories = [new(), new()];

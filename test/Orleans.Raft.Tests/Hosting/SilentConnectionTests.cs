@@ -8,6 +8,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
+[Trait("Pace", "Light")]
 public sealed class SilentConnectionTests
 {
     [Fact]

@@ -7,6 +7,7 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>What operators wish of the members of groups, on three silos in one process.</summary>
+[Trait("Pace", "Light")]
 public sealed class ChangingMembersTests : IAsyncLifetime, IDisposable
 {
     private readonly LocalSilos _local = new(3);

@@ -12,6 +12,7 @@ namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>Where a replica has its rows in another store (docs/safety/states.md#backing-rows), in a silo of its
 /// own.</summary>
+[Trait("Pace", "Light")]
 public sealed class ReplicaStoreIdTests
 {
     private readonly ConcurrentQueue<ReplicaRowsLocation> _places = new();
