@@ -72,14 +72,19 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
     /// <summary>The files that the job exchanges with its caller; null for most jobs.</summary>
     public BackupTransfer? Transfer { get; set; }
 
-    public void Report(RaftBackupProgress value) =>
-        _view = _view with
+    /// <summary>
+    /// Shows the message. The progress never goes back: while a step is repeated or has no total, it stays where it is.
+    /// </summary>
+    public void Report(RaftBackupProgress value)
+    {
+        var shown = _view with { Message = value.Message, SecondsLeft = (long?)value.TimeLeft?.TotalSeconds };
+        if (shown.Total == 0 || (value.Total > 0 && (Int128)value.Done * shown.Total >= (Int128)shown.Done * value.Total))
         {
-            Done = value.Done,
-            Total = value.Total,
-            Message = value.Message,
-            SecondsLeft = (long?)value.TimeLeft?.TotalSeconds,
-        };
+            shown = shown with { Done = value.Done, Total = value.Total };
+        }
+
+        _view = shown;
+    }
 
     public void Report(long done, long total, string message) => Report(new(done, total, message));
 
@@ -103,11 +108,7 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
             {
                 var (left, message) = await countLeft().WaitAsync(Token);
                 var total = Math.Max(_view.Total, left);
-
-                // More may turn out to be left, or a further wait may begin. The progress then stays where it is.
-                var done = Math.Max(_view.Done, total - left);
-                var isFurther = done * _view.Total >= _view.Done * total;
-                Report(isFurther ? done : _view.Done, isFurther ? total : _view.Total, message);
+                Report(total - left, total, message);
                 if (left == 0)
                 {
                     return;

@@ -202,7 +202,8 @@ internal sealed class BackupRoutes : IAdminRoutes
             try
             {
                 var source = transfer ?? await service.Peers.FindAsync(name, id, job.Token);
-                var backup = await service.RestoreAsync(name, source, skip, includeErased, job, job.Token);
+                var progress = new RestoreProgress(job);
+                var backup = await service.RestoreAsync(name, source, skip, includeErased, progress, job.Token);
                 return (
                     backup,
                     $"{RestorePointTexts.Subject(name)} is restored: {Contents(backup)}.{Omissions(backup)}{Erasures(backup)}"

@@ -248,6 +248,24 @@ public sealed class JudgementTests
     }
 
     [Fact]
+    public void The_progress_of_a_restore_rises_through_its_phases_and_a_repeated_step()
+    {
+        using var cancellation = new CancellationTokenSource();
+        var job = new Job(new JobView("id", "kind", "title", "s1", "caller", default), TimeProvider.System, cancellation);
+        var progress = new RestoreProgress(job);
+        (long Done, long Total)[] reports = [(0, 0), (500, 1000), (1000, 1000), (0, 0), (0, 8), (4, 8), (2, 8), (8, 8)];
+        var shown = new List<string>();
+        foreach (var (done, total) in reports)
+        {
+            progress.Report(new(done, total, $"{done} of {total}"));
+            Assert.Equal($"{done} of {total}", job.View.Message);
+            shown.Add($"{job.View.Done}/{job.View.Total}");
+        }
+
+        Assert.Equal(["0/0", "10/100", "20/100", "20/100", "20/100", "60/100", "60/100", "100/100"], shown);
+    }
+
+    [Fact]
     public void A_silo_leaves_before_it_returns_even_if_another_silo_has_noticed_the_return_first()
     {
         var time = DateTimeOffset.UnixEpoch;

@@ -52,7 +52,7 @@ internal sealed class BackupChain
 
         while (links[^1] is { Increment: { } place } later)
         {
-            progress?.Report(new(links.Count, links.Count + place.Number, "Reading the manifests of the chain."));
+            progress?.Report(new(links.Count, 0, "Reading the manifests of the chain."));
             var earlier = await sink.FindAsync(place.Previous, cancellationToken);
             if (WhyNotBefore(earlier, later) is { } reason)
             {

@@ -287,7 +287,7 @@ public static class RaftBackupSinkExtensions
         var missing = new List<RaftBackup>();
         foreach (var (place, link) in chain.Links.Reverse().Index())
         {
-            progress?.Report(new(place, chain.Links.Count, "Looking for an earlier copy."));
+            progress?.Report(new(place, 0, "Looking for an earlier copy."));
             var had = await BackupManifest.ReadAsync(target, link.Name, BackupManifest.Complete, cancellationToken);
             missing.AddRange(had?.Id == link.Id ? [] : [link]);
         }
