@@ -81,7 +81,7 @@ export function inform(title, text) {
   return () => dialog.open && paragraph.isConnected;
 }
 
-/** Asks the silo what an action would do. It shows a refusal, or else the confirmation that describe(answer) returns. */
+/** Asks the silo what an action would do. It shows the silo's error, or else the refusal or the confirmation that describe(answer) returns. */
 export async function confirmPlan(view, title, route, describe) {
   const isShown = inform(title, 'Checking what would happen…');
   const [{ value, reason }] = await Promise.allSettled([get(route)]);
@@ -89,10 +89,11 @@ export async function confirmPlan(view, title, route, describe) {
     return;
   }
   closeDialog();
-  if (reason) {
-    inform(title, reason.message);
+  const plan = reason ? { refusal: reason.message } : describe(value);
+  if (plan.refusal) {
+    inform(title, plan.refusal);
   } else {
-    confirm(view, { title, ...describe(value) });
+    confirm(view, { title, ...plan });
   }
 }
 

@@ -75,9 +75,13 @@ internal sealed class ClusterReader(AdminSilo silo)
         return ViewsBy(silo.Local.Opened.Survey.Judge())(group);
     }
 
+    /// <summary>One silo, with what draining it would do.</summary>
     /// <exception cref="AdminException">There is no such silo.</exception>
-    public async Task<SiloView> ReadSiloAsync(string name, CancellationToken cancellationToken) =>
-        FindSilo((await ReadStartedAsync("", cancellationToken)).Silos, name);
+    public async Task<SiloView> ReadSiloAsync(string name, CancellationToken cancellationToken)
+    {
+        var silos = (await ReadStartedAsync("", cancellationToken)).Silos;
+        return WithDrain(FindSilo(silos, name), silos);
+    }
 
     /// <summary>What adding a silo would do. It throws what that request would throw.</summary>
     public async Task<string> ForecastAdditionAsync(string name, CancellationToken cancellationToken)
@@ -355,14 +359,19 @@ internal sealed class ClusterReader(AdminSilo silo)
     {
         var now = silo.Time.GetUtcNow();
         var settings = silo.Local.Opened.Survey.Seen.Settings;
+        var catalog = silo.Local.Opened.Catalog.Current;
         return
         [
             .. from one in silos
             let absence = comings.Absent.GetValueOrDefault(one.Name)
-            select WithDrain(ReplacementForecast.Complete(one, absence, silos, groups, settings, now), silos),
+            select ReplacementForecast.Complete(one, absence, silos, groups, settings, now) with
+            {
+                IsDrained = catalog?.BindingOf(one.Name)?.AwaitsRemoval is true,
+            },
         ];
     }
 
+    // This plans the moves of all the silo's replicas, which is too dear to do for every silo in every status.
     private SiloView WithDrain(SiloView one, SiloView[] silos)
     {
         if (silo.Local.Opened.Catalog.Current is not { } catalog)
@@ -370,16 +379,15 @@ internal sealed class ClusterReader(AdminSilo silo)
             return one;
         }
 
-        one = one with { IsDrained = catalog.BindingOf(one.Name)?.AwaitsRemoval is true };
         try
         {
             var (after, loss) = silo.Local.Opened.Requests.PreviewRetire(catalog, one.Name);
             var effect = new SiloForecast(catalog, after, silos).DescribeDrain(one);
-            return one with { DrainEffect = effect, DrainLoss = loss };
+            return one with { DrainEffect = effect, DrainLoss = loss, IsDrainRefused = false };
         }
         catch (RaftException refusal)
         {
-            return one with { DrainEffect = refusal.Message, IsDrainRefused = true };
+            return one with { DrainEffect = refusal.Message, DrainLoss = 0, IsDrainRefused = true };
         }
     }
 

@@ -45,14 +45,14 @@ internal sealed record SiloView(string Name, SiloState State, string? Address, i
     /// <summary>When the autopilot will begin that replacement; null if it will not, or has begun.</summary>
     public DateTimeOffset? ReplacementAt { get; init; }
 
-    /// <summary>What draining the silo would do, to show before asking for confirmation.</summary>
-    public string DrainEffect { get; init; } = "";
+    /// <summary>What draining the silo would do, to show before asking for confirmation. Null in a list of silos.</summary>
+    public string? DrainEffect { get; init; }
 
-    /// <summary>A drain would be refused now, and <see cref="DrainEffect"/> says why.</summary>
-    public bool IsDrainRefused { get; init; }
+    /// <summary>True if a drain would be refused now, and <see cref="DrainEffect"/> says why.</summary>
+    public bool? IsDrainRefused { get; init; }
 
     /// <summary>How many groups that may leave with fewer copies than configured.</summary>
-    public int DrainLoss { get; init; }
+    public int? DrainLoss { get; init; }
 
     /// <summary>It was drained, and has been neither added again nor removed.</summary>
     public bool IsDrained { get; init; }

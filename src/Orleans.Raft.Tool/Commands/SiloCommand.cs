@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Globalization;
 using System.Text.Json.Nodes;
 using static Orleans.Raft.Tool.RemoteCommands;
 
@@ -98,10 +99,20 @@ internal sealed class SiloCommand : IRemoteCommand
             throw new CommandException(ExitCode.Failed, silo.Text("drainEffect"));
         }
 
+        // The silo refuses this too, but only after the operator has confirmed. It also judges what is no number.
+        var accepted = session.Get(_acceptLoss) ?? "0";
+        var loss = silo.Number("drainLoss");
+        if (long.TryParse(accepted, CultureInfo.InvariantCulture, out var most) && most < loss)
+        {
+            throw new CommandException(
+                ExitCode.Failed,
+                $"{silo.Text("drainEffect")} Nothing was changed. A restart or short maintenance needs no drain. "
+                    + $"Otherwise start another holder first, or give those copies up with --accept-loss {loss}."
+            );
+        }
+
         await session.ConfirmAsync(silo.Text("drainEffect"));
-        return await session.RunJobAsync(
-            session.Client.PostAsync($"{Route(session)}/drain", ("acceptLoss", session.Get(_acceptLoss)))
-        );
+        return await session.RunJobAsync(session.Client.PostAsync($"{Route(session)}/drain", ("acceptLoss", accepted)));
     }
 
     private async Task<int> RemoveAsync(Session session)

@@ -46,6 +46,7 @@ public sealed partial class ConsoleTests
 
         await scene.StartAsync(1);
         await scene.ExpectAsync("status --wait 60", 0, "HEALTHY");
+        await scene.ExpectAsync("silo drain s3", 1, "on s1, s2. Nothing was changed.");
         await scene.ExpectAsync("silo drain s3 --accept-loss 3 --yes", 0, "3 groups will have 2 copies, on s1, s2.");
         await OpenAsync(browser, "", "only on s1, s2, because s3 was drained");
         await OpenAsync(browser, "silos?name=s2", "Safety");

@@ -183,5 +183,8 @@ public sealed partial class ConsoleTests
     }
 
     private static Task UntilDialogClosedAsync(Browser browser) =>
-        Until.AsyncTrue(() => CountAsync(browser, "dialog[open]"), static open => open == 0);
+        Until.AsyncTrue(
+            async () => await browser.EvaluateAsync("return document.querySelector('dialog[open]')?.innerText ?? 'closed'"),
+            static text => $"{text}" == "closed"
+        );
 }

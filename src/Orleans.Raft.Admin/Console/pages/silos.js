@@ -2,7 +2,7 @@ import { h } from '../dom.js';
 import { get, post, siloRoute } from '../api.js';
 import { bytes, count, date, number } from '../format.js';
 import { lastHour, loadHistory, siloCharts } from '../history.js';
-import { action, badge, card, confirm, confirmPlan, empty, facts, heading, href, inform, siloLink, table } from '../parts.js';
+import { action, badge, card, confirm, confirmPlan, empty, facts, heading, href, siloLink, table } from '../parts.js';
 import { diskUse, recentJobs, roles, siloState, siloTable } from '../tables.js';
 
 async function load({ parameters: { name } }) {
@@ -27,14 +27,14 @@ export const add = (view, silo) => confirmPlan(view, silo.isHolder ? `Give ${sil
   run: () => post(`${siloRoute(silo.name)}/add`),
 }));
 
-export const drain = (view, silo) => silo.isDrainRefused ? inform(`${silo.name} can't be drained now`, silo.drainEffect) : confirm(view, {
-  title: `Drain ${silo.name}?`,
-  text: [silo.drainEffect, noDrainNeeded],
-  phrase: silo.drainLoss > 0 ? `lose ${silo.drainLoss} ${silo.drainLoss > 1 ? 'copies' : 'copy'}` : silo.name,
+export const drain = (view, { name }) => confirmPlan(view, `Drain ${name}?`, siloRoute(name), ({ drainEffect, drainLoss, isDrainRefused }) => ({
+  refusal: isDrainRefused && drainEffect,
+  text: [drainEffect, noDrainNeeded],
+  phrase: drainLoss > 0 ? `lose ${drainLoss} ${drainLoss > 1 ? 'copies' : 'copy'}` : name,
   verb: 'Drain',
   isDangerous: true,
-  run: () => post(`${siloRoute(silo.name)}/drain`, { acceptLoss: silo.drainLoss }),
-});
+  run: () => post(`${siloRoute(name)}/drain`, { acceptLoss: drainLoss }),
+}));
 
 export const remove = (view, silo) => confirmPlan(view, `Remove ${silo.name}?`, `${siloRoute(silo.name)}/removal`, ({ effect, successor }) => ({
   text: [effect, 'When the job has succeeded, you can shut the silo down for good.'],
