@@ -56,8 +56,10 @@ internal sealed class ThreeSilos(string data, int firstPort, Action<ISiloBuilder
     /// <summary>Starts one silo.</summary>
     public async Task StartAsync(int silo)
     {
-        _hosts[silo] = Build(silo);
-        await _hosts[silo]!.StartAsync();
+        // Orleans throws if a silo is stopped before it has started, so it is listed only afterwards.
+        var host = Build(silo);
+        await host.StartAsync();
+        _hosts[silo] = host;
     }
 
     /// <summary>Stops one silo. The others go on.</summary>
