@@ -54,7 +54,11 @@ public static class RaftAspireExtensions
         ArgumentOutOfRangeException.ThrowIfLessThan(firstPort, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(firstPort, ushort.MaxValue + 1 - (silos * PortsPerSilo));
         var isIsolated = TestIsolation.IsAskedFor(builder);
-        firstPort = isIsolated ? TestIsolation.FindPorts() : firstPort;
+        if (isIsolated)
+        {
+            firstPort = TestIsolation.FindPorts();
+        }
+
         var ports = new PortRange(name, firstPort, firstPort + (silos * PortsPerSilo));
         RequireLocal(builder, ports);
 

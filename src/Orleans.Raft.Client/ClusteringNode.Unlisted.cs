@@ -67,7 +67,8 @@ internal sealed partial class ClusteringNode
         {
             var links = _settings.Voters.Keys.Select(Links.LinkTo).OfType<Link>().ToList();
             var groups = links.Select(static link => link.Peer?.Incarnation ?? Guid.Empty);
-            if (groups.FirstOrDefault(static one => one != Guid.Empty) is var group && group != Guid.Empty)
+            var group = groups.FirstOrDefault(static one => one != Guid.Empty);
+            if (group != Guid.Empty)
             {
                 return group;
             }

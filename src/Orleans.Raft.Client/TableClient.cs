@@ -118,7 +118,11 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             switch (answer.Status)
             {
                 case AnswerStatus.Ok:
-                    _preferred = redirected.Length > 0 ? _preferred : server!.Name;
+                    if (redirected.Length == 0)
+                    {
+                        _preferred = server!.Name;
+                    }
+
                     _cause = "";
                     return answer with { IsRepeated = isRepeated };
                 case AnswerStatus.Refused:
@@ -132,10 +136,18 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             isRepeated |= answer.Status is AnswerStatus.Busy || answer.IsRepeated;
 
             // A voter is busy for a moment during an election, and for good while it is cut off from the others.
-            _preferred = answer.Status is AnswerStatus.Busy && attempt <= StrictAttempts ? _preferred : "";
+            if (answer.Status is not AnswerStatus.Busy || attempt > StrictAttempts)
+            {
+                _preferred = "";
+            }
+
             var failure = $"{server?.Name}: {answer}";
             var isSilence = answer.Text == Silence;
-            _cause = isSilence ? _cause : failure;
+            if (!isSilence)
+            {
+                _cause = failure;
+            }
+
             Failure = isSilence && _cause.Length > 0 ? $"{failure}; before that, {_cause}" : failure;
             await (onRetry?.Invoke(answer) ?? Task.CompletedTask).ConfigureAwait(false);
             await Task.Delay(Pauses.After(pauses++), time, cancellationToken)
@@ -177,7 +189,11 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         {
             // The next operation may have less time than one attempt takes, and must not spend it on this server.
             _silent[server.Name] = time.GetTimestamp();
-            _preferred = _preferred == server.Name ? "" : _preferred;
+            if (_preferred == server.Name)
+            {
+                _preferred = "";
+            }
+
             return cancellationToken.IsCancellationRequested ? throw Late(kind) : Lost(Silence);
         }
         catch (Exception failure) when (failure is TransportException or WireFormatException)

@@ -541,7 +541,10 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         {
             // The newcomer may have introduced itself since the catalog was read, which begins the same replacement.
             catalog = await _silo.Control.ReadAsync(cancellationToken).ConfigureAwait(false);
-            refusal = catalog.BindingOf(newcomer)?.Store == store ? null : refusal;
+            if (catalog.BindingOf(newcomer)?.Store == store)
+            {
+                refusal = null;
+            }
         }
 
         return refusal is not null ? Answer.Refused(refusal)

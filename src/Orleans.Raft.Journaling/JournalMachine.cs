@@ -171,7 +171,11 @@ internal sealed class JournalMachine : IRowMachine
         }
 
         // Only a replacement may change the format: Orleans could not read a mixture.
-        head.FormatKey = head.Extent.Bytes == 0 ? write.FormatKey : head.FormatKey;
+        if (head.Extent.Bytes == 0)
+        {
+            head.FormatKey = write.FormatKey;
+        }
+
         head.Extent.Bytes += write.Bytes;
         head.Extent.LastWrite = run.Id;
         head.Extent.Appends += kind == Append ? 1u : 0;

@@ -20,7 +20,11 @@ internal sealed class RaftJournalProviderBuilder : IProviderBuilder<ISiloBuilder
     {
         // Keys of a configuration are not case-sensitive, and environment variables are often in capitals.
         const string Default = RaftJournalingHostingExtensions.DefaultName;
-        name = name is null || name.Equals(Default, StringComparison.OrdinalIgnoreCase) ? Default : name;
+        if (name is null || name.Equals(Default, StringComparison.OrdinalIgnoreCase))
+        {
+            name = Default;
+        }
+
         RaftSectionValidator.AddFor<RaftJournalOptions>(builder.Services, configurationSection);
         builder
             .Services.AddOptions<RaftJournalOptions>(RaftJournalingHostingExtensions.OptionsNameOf(name))

@@ -55,8 +55,13 @@ internal sealed class RedisPrimaries
         {
             // A primary without slots has keys while it takes its first slot over.
             var server = Array.Find(redis.GetServers(), one => one.IsConnected && one.EndPoint.Equals(node.EndPoint));
-            servers.AddRange(server is null ? [] : [server]);
-            foreach (var range in server is null ? [] : node.Slots)
+            if (server is null)
+            {
+                continue;
+            }
+
+            servers.Add(server);
+            foreach (var range in node.Slots)
             {
                 owners.AsSpan(range.From..(range.To + 1)).Fill(node.NodeId);
             }

@@ -37,7 +37,10 @@ internal static class HistoryFile
                 before.ReleaseOf(Silo)?.Kinds ?? before.Kinds.Select(static one => one.Name),
                 StateSearch.Blind
             );
-            refusals.AddRange(check.Refusal is { } refusal ? [$"In '{release.Provider}', {refusal}"] : []);
+            if (check.Refusal is { } refusal)
+            {
+                refusals.Add($"In '{release.Provider}', {refusal}");
+            }
 
             KindName[] kinds =
             [

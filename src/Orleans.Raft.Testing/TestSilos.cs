@@ -41,7 +41,11 @@ internal sealed class TestSilos
         builder.ConfigureSilo(
             (options, one) =>
             {
-                options.SiloName = _stopped.TryDequeue(out var name) ? name : options.SiloName;
+                if (_stopped.TryDequeue(out var name))
+                {
+                    options.SiloName = name;
+                }
+
                 one.Services.AddSingleton<SharedGrainDirectory>();
 
                 // Before a storage wraps Orleans' registry of timers.

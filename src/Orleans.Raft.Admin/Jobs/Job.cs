@@ -78,7 +78,10 @@ internal sealed class Job(JobView view, TimeProvider time, CancellationTokenSour
     public void Report(RaftBackupProgress value)
     {
         var shown = _view with { Message = value.Message, SecondsLeft = (long?)value.TimeLeft?.TotalSeconds };
-        if (shown.Total == 0 || (value.Total > 0 && (Int128)value.Done * shown.Total >= (Int128)shown.Done * value.Total))
+        if (
+            shown.Total == 0
+            || (value.Total > 0 && (Int128)value.Done * shown.Total >= (Int128)shown.Done * value.Total)
+        )
         {
             shown = shown with { Done = value.Done, Total = value.Total };
         }

@@ -32,7 +32,12 @@ internal sealed class AbsenceLog
         lock (_gate)
         {
             // Callers on several threads may bring their snapshots out of order.
-            membership = _membership = _membership?.Version > membership.Version ? _membership : membership;
+            if (_membership?.Version > membership.Version)
+            {
+                membership = _membership;
+            }
+
+            _membership = membership;
             var absent = new Dictionary<string, Absence>(StringComparer.Ordinal);
             string[] watched = [.. seen.Silos.Keys.Union(drained)];
             foreach (var silo in watched)

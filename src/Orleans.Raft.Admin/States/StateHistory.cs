@@ -171,7 +171,10 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
                             )
                             .ToListAsync(cancellationToken)
                 );
-                _fulls.AddRange(link.Increment is null ? [(part.Name, absent)] : []);
+                if (link.Increment is null)
+                {
+                    _fulls.Add((part.Name, absent));
+                }
             }
         }
 

@@ -162,7 +162,10 @@ internal sealed partial class RaftMembershipTable(
         if (entry.Status is SiloStatus.Created or SiloStatus.Joining && entry.SiloAddress.ToParsableString() == ownSilo)
         {
             entry.StartTime = node.Time.GetUtcNow().UtcDateTime;
-            entry.UpdateZone = Debugger.IsAttached ? EvictionGate.Debugged : entry.UpdateZone;
+            if (Debugger.IsAttached)
+            {
+                entry.UpdateZone = EvictionGate.Debugged;
+            }
         }
 
         return ChangeAsync(TableMapping.ToCommand(TableCommandKind.Insert, entry, tableVersion), cancellationToken);
@@ -244,7 +247,11 @@ internal sealed partial class RaftMembershipTable(
 
             // Takes the local voter's table if it is newer than the last read. Orleans may have learned a newer version
             // by gossip; it would ignore an older version, and go on activating grains.
-            _last = node.Voter?.Table is { } own && own.Version > _last.Version ? own : _last;
+            if (node.Voter?.Table is { } own && own.Version > _last.Version)
+            {
+                _last = own;
+            }
+
             return _last;
         }
     }

@@ -59,7 +59,12 @@ internal sealed partial class VoterAutopilot(
         var placement = own.Placement();
         lock (_gate)
         {
-            _list = list.ToString() is var text && text != _list.Text ? (text, own.Clock.Now) : _list;
+            var text = list.ToString();
+            if (text != _list.Text)
+            {
+                _list = (text, own.Clock.Now);
+            }
+
             report.ListedTicks = (own.Clock.Now - _list.Since).Ticks;
         }
 

@@ -59,7 +59,12 @@ internal sealed class LogScrub(IFileSystem files, WalPaths paths)
                 using var file = files.Open(paths.Segment(listed.Segment), readOnly: true);
                 bytes = file.Length;
                 var reader = new SegmentReader(new Segment(file, listed.Segment, bytes), manifest.StoreId);
-                next = began = next > 0 ? next : FindFirst(reader, listed);
+                if (next <= 0)
+                {
+                    next = FindFirst(reader, listed);
+                }
+
+                began = next;
                 while (next <= (listed.IsSealed ? listed.LastSequence : durable) && reader.TryRead(next, out _, out _))
                 {
                     next++;

@@ -78,7 +78,8 @@ internal static partial class NativeFile
         }
 
         using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
-        if (Call(fsync, handle) is var error and not 0)
+        var error = Call(fsync, handle);
+        if (error != 0)
         {
             throw Failure("fsync of directory", path, error);
         }
@@ -96,7 +97,8 @@ internal static partial class NativeFile
     {
         while (call(handle) != 0)
         {
-            if (Marshal.GetLastPInvokeError() is var error and not InterruptedSystemCall)
+            var error = Marshal.GetLastPInvokeError();
+            if (error != InterruptedSystemCall)
             {
                 return error;
             }

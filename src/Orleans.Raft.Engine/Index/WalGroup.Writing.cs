@@ -62,7 +62,10 @@ internal sealed partial class WalGroup
         TruncateFrom(First);
         _compacted = position;
         _confState = confState;
-        Generation = generation == 0 ? Generation : generation;
+        if (generation != 0)
+        {
+            Generation = generation;
+        }
     }
 
     public void Compact(EntryId position)

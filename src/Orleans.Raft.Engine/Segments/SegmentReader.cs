@@ -134,8 +134,13 @@ internal sealed class SegmentReader
         if (offset < _piece.Offset || offset + count > _piece.Offset + _piece.Length)
         {
             var length = (int)Math.Min(Math.Max(count, PieceBytes), _length - offset);
-            _buffer = _buffer.Length < length ? new byte[length] : _buffer;
-            if (Segment.File.Read(offset, _buffer.AsSpan(0, length)) is var read && read < length)
+            if (_buffer.Length < length)
+            {
+                _buffer = new byte[length];
+            }
+
+            var read = Segment.File.Read(offset, _buffer.AsSpan(0, length));
+            if (read < length)
             {
                 throw new IOException($"{Segment.File.Path}: read {offset + read} of {_length} bytes.");
             }

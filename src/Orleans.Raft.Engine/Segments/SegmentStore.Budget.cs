@@ -37,13 +37,21 @@ internal sealed partial class SegmentStore
 
             // _largest is the size when the budget was first exceeded, and later the size when a segment was last
             // taken. So the directory shrinks from segment to segment, whichever thread frees the space.
-            _largest = _largest == 0 ? used : _largest;
+            if (_largest == 0)
+            {
+                _largest = used;
+            }
+
             if (needsSegment && used + segmentBytes > _largest)
             {
                 return false;
             }
 
-            _largest = needsSegment ? used : _largest;
+            if (needsSegment)
+            {
+                _largest = used;
+            }
+
             return true;
         }
     }

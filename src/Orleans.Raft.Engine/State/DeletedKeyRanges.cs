@@ -143,7 +143,8 @@ internal sealed class DeletedKeyRanges
 
         public void OnPut(ReadOnlySpan<byte> key)
         {
-            if (FirstBeyond(gaps, key) is var at && at < gaps.Length && !IsBefore(key, gaps[at].From))
+            var at = FirstBeyond(gaps, key);
+            if (at < gaps.Length && !IsBefore(key, gaps[at].From))
             {
                 var isFirst = !_hits.TryGetValue(gaps[at], out var hit);
                 _hits[gaps[at]] = (

@@ -81,7 +81,11 @@ internal sealed partial class RocksStateStore : IBulkLoadStore
         private void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
         {
             var length = StateKeys.PrefixSize + key.Length;
-            _key = _key.Length < length ? new byte[length] : _key;
+            if (_key.Length < length)
+            {
+                _key = new byte[length];
+            }
+
             StateKeys.WriteRow(_key, generation, key);
             _files.Put(_key.AsSpan(0, length), value);
         }

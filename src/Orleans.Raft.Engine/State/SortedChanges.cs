@@ -89,7 +89,11 @@ internal sealed class SortedChanges
     private ReadOnlySpan<byte> KeyOf(ChangedRow row)
     {
         var length = StateKeys.PrefixSize + row.Key.Length;
-        _key = _key.Length < length ? new byte[2 * length] : _key;
+        if (_key.Length < length)
+        {
+            _key = new byte[2 * length];
+        }
+
         StateKeys.WriteRow(_key, Generation, _rows.KeyOf(row));
         return _key.AsSpan(0, length);
     }

@@ -104,7 +104,11 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
             using (use)
             {
                 FitStep(Room);
-                _deletedSince = _deleted.IsEmpty ? _clock.Elapsed : _deletedSince;
+                if (_deleted.IsEmpty)
+                {
+                    _deletedSince = _clock.Elapsed;
+                }
+
                 var isDue =
                     !_deleted.IsEmpty
                     && FullCompactionPolicy.AreRangesDue(

@@ -290,7 +290,11 @@ internal sealed class WalLog : IDisposable
         segment.File.SyncData();
 
         segment.WriteOffset = offset + bytes.Length;
-        segment.FirstSequence = isFirst ? sequence : segment.FirstSequence;
+        if (isFirst)
+        {
+            segment.FirstSequence = sequence;
+        }
+
         segment.LastSequence = sequence;
         Volatile.Write(ref _sequence, sequence);
     }

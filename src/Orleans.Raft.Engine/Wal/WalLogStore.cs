@@ -362,7 +362,8 @@ internal sealed class WalLogStore : ILogStore
     /// <summary>True if the log grows so slowly that spare files and half-empty segments save no work.</summary>
     private bool IsQuiet()
     {
-        if (_log.Segments.LastId is var last && last != _activeSegment)
+        var last = _log.Segments.LastId;
+        if (last != _activeSegment)
         {
             _activeSegment = last;
             _activeSince = _time.GetTimestamp();

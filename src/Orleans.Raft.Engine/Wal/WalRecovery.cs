@@ -61,7 +61,11 @@ internal sealed class WalRecovery(
             }
 
             var reader = new SegmentReader(segments[i], _storeId);
-            next = i == 0 && next == 0 ? FindFirst(reader) : next;
+            if (i == 0 && next == 0)
+            {
+                next = FindFirst(reader);
+            }
+
             ReadSegment(reader, ref next);
             if (segments[i].FirstSequence == 0 && end is not null)
             {

@@ -240,7 +240,11 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             Take_NeedsLock(into);
 
             // The expected writes have arrived, so the batch closes instead of waiting for later ones.
-            _room = missing <= 0 ? 0 : _room;
+            if (missing <= 0)
+            {
+                _room = 0;
+            }
+
             return into.Count > before;
         }
     }
@@ -249,7 +253,11 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
     public void Completed()
     {
         _lastDone = Stopwatch.GetTimestamp();
-        _lastCount = _wasMove ? _lastCount : _takenCount;
+        if (!_wasMove)
+        {
+            _lastCount = _takenCount;
+        }
+
         lock (_lock)
         {
             _oldest = 0;
@@ -323,7 +331,11 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
             into.Add(write);
         }
 
-        _room = _waiting.Count > 0 ? 0 : _room;
+        if (_waiting.Count > 0)
+        {
+            _room = 0;
+        }
+
         _takenCount = into.Count;
         _waitingCount = _waiting.Count;
     }

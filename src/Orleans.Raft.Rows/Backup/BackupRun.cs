@@ -69,7 +69,10 @@ internal sealed class BackupRun(
                 // Older backups are deleted for this one, so it has no manifest until it has been read back.
                 var reader = new PartReader(sink, "Verifying", backup.Bytes, progress);
                 await reader.VerifyAsync(backup, silo.Keys, cancellationToken);
-                backup = Tally is null ? backup : await Tally.CountAsync(backup, cancellationToken);
+                if (Tally is not null)
+                {
+                    backup = await Tally.CountAsync(backup, cancellationToken);
+                }
             }
 
             if (showsFiles && !await IsListedAsync())

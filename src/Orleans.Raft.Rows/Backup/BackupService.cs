@@ -246,14 +246,16 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
 
             BackupMetadata Record(BackupMetadata metadata)
             {
-                metadata = isOwn && wasDamaged ? metadata.With(backup, silo.Time.GetUtcNow()) : metadata;
-                metadata =
-                    isOwn && metadata.Check?.Find(name) is null
-                        ? metadata with
-                        {
-                            Check = metadata.CheckOrNone.With(RetainedBackup.Of(backup)),
-                        }
-                        : metadata;
+                if (isOwn && wasDamaged)
+                {
+                    metadata = metadata.With(backup, silo.Time.GetUtcNow());
+                }
+
+                if (isOwn && metadata.Check?.Find(name) is null)
+                {
+                    metadata = metadata with { Check = metadata.CheckOrNone.With(RetainedBackup.Of(backup)) };
+                }
+
                 return isFull ? metadata.WithVerified(backup, began) : metadata.WithDamage(name, isDamaged: false);
             }
         }
@@ -348,9 +350,11 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
 
         // The own copy was found without a listing, and so without its increments.
         var listing = await ChainListing.ReadAsync(silo.RequireSink(), name, cancellationToken);
-        copies = await listing.DescribeAsync(name, cancellationToken) is { Chain: not null } own
-            ? copies.Append(own)
-            : copies;
+        if (await listing.DescribeAsync(name, cancellationToken) is { Chain: not null } own)
+        {
+            copies = copies.Append(own);
+        }
+
         var metadata = await silo.MetadataStore.ReadAsync(cancellationToken);
         var now = silo.Time.GetUtcNow();
         foreach (var backup in copies.Where(one => one.Problem is null && one.Cluster == silo.Catalog?.Cluster))

@@ -60,7 +60,11 @@ internal abstract class LeasedScheduler(BackupContext silo, BackupPeers peers)
         var known = silo.MetadataStore.Known;
         var now = silo.Time.GetUtcNow();
         var last = LeaseOf(known);
-        _seen = last == _seen.Lease ? _seen : (last, silo.Time.GetTimestamp());
+        if (last != _seen.Lease)
+        {
+            _seen = (last, silo.Time.GetTimestamp());
+        }
+
         if (
             !silo.MetadataStore.HasCatalog
             || silo.MetadataStore.WhyClosed is not null

@@ -197,7 +197,10 @@ internal sealed class RestoreRun(
                     reader.ReadRecordsAsync(link, part, silo.Keys, cancellationToken),
                     cancellationToken
                 );
-                newest = newest.IsEmpty ? reader.Metadata : newest;
+                if (newest.IsEmpty)
+                {
+                    newest = reader.Metadata;
+                }
             }
 
             if (

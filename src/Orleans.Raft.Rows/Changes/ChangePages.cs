@@ -114,7 +114,11 @@ internal static class ChangePages
             {
                 var key = ChangeKeys.RowOf(changeRecord.Key).ToArray();
                 keys.Add(key);
-                bound = ++count == perRound ? key : bound;
+                if (++count == perRound)
+                {
+                    bound = key;
+                }
+
                 return count < perRound;
             });
         }

@@ -165,7 +165,8 @@ internal static partial class RowFamilyRegistration
             }
 
             var response = services.GetRequiredService<IOptions<SiloMessagingOptions>>().Value.ResponseTimeout;
-            if ((timeout ?? raft.RequestTimeout) is var budget && budget >= response)
+            var budget = timeout ?? raft.RequestTimeout;
+            if (budget >= response)
             {
                 LogLongBudget(services.GetRequiredService<ILogger<RowFamily>>(), source, budget, response);
             }

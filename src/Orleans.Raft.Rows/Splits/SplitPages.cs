@@ -146,7 +146,11 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
 
     private SplitPage EndAt(byte[] end)
     {
-        _page.Next = _page.Next.IsEmpty ? ByteString.CopyFrom(end) : _page.Next;
+        if (_page.Next.IsEmpty)
+        {
+            _page.Next = ByteString.CopyFrom(end);
+        }
+
         return _page;
     }
 }

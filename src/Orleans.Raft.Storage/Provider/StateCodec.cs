@@ -82,7 +82,11 @@ internal sealed partial class StateCodec(
                 state.Payload,
                 cancellationToken
             );
-            payload = payload.Length > state.Payload.Length ? Limited(new(payload), id) : payload;
+            if (payload.Length > state.Payload.Length)
+            {
+                payload = Limited(new(payload), id);
+            }
+
             return GrainCommand.Write(
                 location,
                 OperationIds.Next(state.Serializer).WithLayout(layout),

@@ -26,7 +26,11 @@ internal sealed class ActiveStream(StreamId id, long from)
     public long? FindRecent(long number)
     {
         var place = _recent.BinarySearch(number);
-        place = place < 0 ? ~place : place;
+        if (place < 0)
+        {
+            place = ~place;
+        }
+
         return place < _recent.Count ? _recent[place] : null;
     }
 

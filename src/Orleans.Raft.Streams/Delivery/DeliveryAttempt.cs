@@ -366,7 +366,11 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
     private object? Pass(int count)
     {
         var history = agent.Failures.Open(Stream, Id.Subscription);
-        history.Handshake = history.HasSkipped ? history.Handshake : _handshake;
+        if (!history.HasSkipped)
+        {
+            history.Handshake = _handshake;
+        }
+
         history.HasSkipped = true;
         if (
             _batch.HasEvents

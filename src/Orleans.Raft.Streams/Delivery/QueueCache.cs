@@ -385,7 +385,11 @@ internal sealed class QueueCache(
         var bytes = 0L;
 
         // A read ends at a gap, and the next one begins after it.
-        from = head.Unused > 0 && from < head.Next && rows.ReadEntry(from) is null ? rows.ReadFollowing(from) : from;
+        if (head.Unused > 0 && from < head.Next && rows.ReadEntry(from) is null)
+        {
+            from = rows.ReadFollowing(from);
+        }
+
         while (
             from + entries.Count < head.Next
             && entries.Count < most

@@ -24,7 +24,11 @@ internal sealed class QueueBrowser(StreamQueue queue)
     )
     {
         var range = queue.Keys.AllIndexes;
-        range = after is { } last ? range with { From = EndOf(last) } : range;
+        if (after is { } last)
+        {
+            range = range with { From = EndOf(last) };
+        }
+
         while (await queue.ReadRowsAsync(range, token).Take(1).ToArrayAsync(token) is [var first])
         {
             // Only an entry tells where the namespace ends. It may have been deleted meanwhile.
@@ -62,7 +66,10 @@ internal sealed class QueueBrowser(StreamQueue queue)
                 var number in ReadNumbersAsync(stream, from, to, token).TakeLast(most - found.Count).Reverse()
             )
             {
-                found.AddRange(await ReadEntryAsync(number, token) is { } entry ? [(number, entry)] : []);
+                if (await ReadEntryAsync(number, token) is { } entry)
+                {
+                    found.Add((number, entry));
+                }
             }
 
             to = from;

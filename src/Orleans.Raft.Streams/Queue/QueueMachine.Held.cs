@@ -65,7 +65,11 @@ internal sealed partial class QueueMachine
         private void Hold(StoredEntry stored)
         {
             var (number, row, _) = stored;
-            _head.HeldFrom = _head.HeldEntries++ == 0 ? number : _head.HeldFrom;
+            if (_head.HeldEntries++ == 0)
+            {
+                _head.HeldFrom = number;
+            }
+
             _head.HeldBytes += row.Value.Length;
             _held = (_held.Entries + 1, _held.Bytes + row.Value.Length);
         }

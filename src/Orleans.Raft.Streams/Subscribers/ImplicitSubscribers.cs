@@ -167,7 +167,8 @@ internal sealed partial class ImplicitSubscribers(StreamQueues provider, IServic
 
     private View Refresh()
     {
-        if (_view is var last && (_isOff || last.IsOf(_manifests.Current, _store.Known)))
+        var last = _view;
+        if (_isOff || last.IsOf(_manifests.Current, _store.Known))
         {
             return last;
         }

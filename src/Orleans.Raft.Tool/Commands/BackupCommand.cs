@@ -152,7 +152,10 @@ internal sealed class BackupCommand : IRemoteCommand
                     failed: null,
                     stopping
                 );
-                found.AddRange(kept is null ? [] : [kept]);
+                if (kept is not null)
+                {
+                    found.Add(kept);
+                }
             }
             catch (Exception exception) when (ChainFiles.IsRefusal(exception))
             {

@@ -125,7 +125,10 @@ internal sealed class FileTransfer
         var links = new List<RaftBackup>();
         foreach (var name in listing.Increments[full].Select(static one => one.Text).Append(full))
         {
-            links.AddRange(await sink.DescribeAsync(name, stopping) is { Problem: null } link ? [link] : []);
+            if (await sink.DescribeAsync(name, stopping) is { Problem: null } link)
+            {
+                links.Add(link);
+            }
         }
 
         var reader = new PartReader(

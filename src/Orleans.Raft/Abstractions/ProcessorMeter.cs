@@ -94,7 +94,11 @@ internal sealed class ProcessorMeter
             var passed = now.All - _machine.All;
 
             // The sums fall if the process has lost cores.
-            _machine = passed < 0 ? now : _machine;
+            if (passed < 0)
+            {
+                _machine = now;
+            }
+
             _mayUseAllCores = cores.Length <= Environment.ProcessorCount;
             if (passed < 100 * Environment.ProcessorCount)
             {

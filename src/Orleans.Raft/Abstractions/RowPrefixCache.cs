@@ -46,7 +46,11 @@ internal sealed class RowPrefixCache(int capacity)
             var at = Find(places, name);
             if (head.Length is > 0 and <= MaxHeadBytes)
             {
-                at = at < 0 ? Find(places, UInt128.Zero) : at;
+                if (at < 0)
+                {
+                    at = Find(places, UInt128.Zero);
+                }
+
                 ref var entry = ref places[at < 0 ? _turn = (_turn + 1) % Ways : at];
                 entry.Name = name;
                 entry.RowBytes = rowBytes;

@@ -70,7 +70,10 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
         shared.MaxHeldEntries = budget.HeldEntries;
         shared.HasSpareLogBytes = LogBudget.HasSpare(settings, status);
         var isSweep = settings.Clock.Now >= _nextSweep;
-        _nextSweep = isSweep ? settings.Clock.Now + SweepInterval : _nextSweep;
+        if (isSweep)
+        {
+            _nextSweep = settings.Clock.Now + SweepInterval;
+        }
 
         // A sleeping replica's log does not grow, so only sweeps check it. Hanging replicas are left out: each would
         // delay all others by a request timeout.
@@ -88,7 +91,11 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
             )
             .ToArray();
         var freesFiles = cutsOld && due.Length > 0 && status.LiveBytes > budget.Share;
-        due = freesFiles ? [.. FindLargeAndIdle().Union(due)] : due;
+        if (freesFiles)
+        {
+            due = [.. FindLargeAndIdle().Union(due)];
+        }
+
         await SaveAndCutAsync(due, damaged, stopping);
         foreach (var group in damaged)
         {
@@ -145,7 +152,11 @@ internal sealed partial class LogCompactor(RaftSiloSettings settings, SiloSettin
 
     private async Task FlushAsync(CancellationToken stopping)
     {
-        _flushing = _flushing.IsCompleted ? shared.StateStore.FlushAsync(stopping).AsTask() : _flushing;
+        if (_flushing.IsCompleted)
+        {
+            _flushing = shared.StateStore.FlushAsync(stopping).AsTask();
+        }
+
         try
         {
             await _flushing.WaitAsync(Interval, settings.Time, stopping);

@@ -57,6 +57,8 @@ internal sealed partial class RaftSilo
         _transport = transport;
         Progress = progress;
         Groups = groups;
+
+        // The channels and requests to other silos, and what watches them.
         _calls = new(settings.Clock);
         _stalls = new(settings);
         Router = NewRouter();
@@ -69,6 +71,8 @@ internal sealed partial class RaftSilo
         Admission = new Admission(Load.DebtOf) { FindCaller = FindCaller, SilenceOf = Load.SilenceOf };
         Pacer = new Pacer(settings.Time, () => Load.Restraint);
         Findings = new SiloFindings(settings, groups, _calls, Links, _stalls, Admission.Overload);
+
+        // The replicas.
         Shared = ShareSettings();
         Replicas = new ReplicaFactory(
             Shared,
@@ -80,6 +84,7 @@ internal sealed partial class RaftSilo
             settings.Logger
         );
 
+        // The catalog, the plans that change it, and this silo's entry in it.
         Control = new ControlGroup(settings, groups, finder, progress);
         Record = new SiloRecord(settings.Silo, store);
         Roster = new SiloRoster(settings, Record, Catalog, members, Peers);
@@ -102,6 +107,7 @@ internal sealed partial class RaftSilo
         _highWaterMarks = new HighWaterMarkKeeper(settings, Record, Catalog, Channels, progress);
         _keeper = new ReplicaKeeper(settings, store, states, Record, Catalog, groups, finder, Replicas, progress);
 
+        // The upkeep of the groups, and the answers to other silos.
         Exit = new SiloShutdownSequence(settings, groups, Channels, members, Successors);
         Disk = new DiskMonitor(settings, store, groups, Successors, _stalls);
         _reporter = new SiloReporter(settings, states, groups, Record, Disk, progress);
@@ -311,18 +317,34 @@ internal sealed partial class RaftSilo
         Groups.TicksNeeded += _ticker.Resume;
         Channels.TicksNeeded += _ticker.Resume;
         Router.TicksNeeded += _ticker.Resume;
-        _background = Task.WhenAll(
-            FollowAsync(),
-            _settings.Compacts ? Compactor.RunAsync(_stopping.Token) : Task.CompletedTask,
-            _settings.Compacts ? Compactor.Files.RunAsync(_stopping.Token) : Task.CompletedTask,
-            _placement.RunAsync(_stopping.Token),
-            Audit.RunAsync(_stopping.Token),
-            Links.RunAsync(() => Survey.Unanswered, _stopping.Token),
-            _settings.HasFixedSilos ? Task.CompletedTask : Task.Run(() => _stalls.RunAsync(_stopping.Token)),
-            _settings.HasFixedSilos ? Task.CompletedTask : Survey.RunAsync(_stopping.Token),
-            _settings.HasFixedSilos ? Task.CompletedTask : Autopilot.RunAsync(_stopping.Token),
-            _balancer is null ? Task.CompletedTask : BalanceAsync(_balancer)
-        );
+        _background = RunBackgroundAsync(_stopping.Token);
+    }
+
+    private Task RunBackgroundAsync(CancellationToken stopping)
+    {
+        List<Task> loops = [FollowAsync()];
+        if (_settings.Compacts)
+        {
+            loops.Add(Compactor.RunAsync(stopping));
+            loops.Add(Compactor.Files.RunAsync(stopping));
+        }
+
+        loops.Add(_placement.RunAsync(stopping));
+        loops.Add(Audit.RunAsync(stopping));
+        loops.Add(Links.RunAsync(() => Survey.Unanswered, stopping));
+        if (!_settings.HasFixedSilos)
+        {
+            loops.Add(Task.Run(() => _stalls.RunAsync(stopping), CancellationToken.None));
+            loops.Add(Survey.RunAsync(stopping));
+            loops.Add(Autopilot.RunAsync(stopping));
+        }
+
+        if (_balancer is not null)
+        {
+            loops.Add(BalanceAsync(_balancer));
+        }
+
+        return Task.WhenAll(loops);
     }
 
     /// <summary>

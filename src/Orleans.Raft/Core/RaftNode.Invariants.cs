@@ -31,7 +31,11 @@ public sealed partial class RaftNode
 
         // Time never goes back here: clock readings that a host passes out of order must not shorten a promise or
         // lengthen a lease.
-        _now = now > _now ? now : _now;
+        if (now > _now)
+        {
+            _now = now;
+        }
+
         return EnterUntimed(input);
     }
 

@@ -234,7 +234,11 @@ public sealed partial class RaftNode
         // follower no longer knows the hint's term, as after a compaction; then the leader tries the hinted index.
         Invariant.Holds(peer.Id != Id, $"a leader's own disk refuses its entries: {message}");
         var hint = Math.Min(message.RejectHint, _log.LastIndex);
-        hint = message.LogTerm > 0 ? _log.FindConflictByTerm(hint, message.LogTerm).Index : hint;
+        if (message.LogTerm > 0)
+        {
+            hint = _log.FindConflictByTerm(hint, message.LogTerm).Index;
+        }
+
         if (peer.TryDecreaseTo(message.Index, hint))
         {
             if (peer.State is ProgressState.Replicate)

@@ -162,7 +162,10 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
             var index = Applied;
             foreach (var peer in _tracker.Peers)
             {
-                index = Role is RaftRole.Leader ? Math.Min(index, peer.Match) : index;
+                if (Role is RaftRole.Leader)
+                {
+                    index = Math.Min(index, peer.Match);
+                }
             }
 
             return index;

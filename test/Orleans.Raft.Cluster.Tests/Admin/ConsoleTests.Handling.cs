@@ -184,7 +184,8 @@ public sealed partial class ConsoleTests
 
     private static Task UntilDialogClosedAsync(Browser browser) =>
         Until.AsyncTrue(
-            async () => await browser.EvaluateAsync("return document.querySelector('dialog[open]')?.innerText ?? 'closed'"),
+            async () =>
+                await browser.EvaluateAsync("return document.querySelector('dialog[open]')?.innerText ?? 'closed'"),
             static text => $"{text}" == "closed"
         );
 }

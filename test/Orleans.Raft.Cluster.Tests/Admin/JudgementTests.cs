@@ -251,7 +251,11 @@ public sealed class JudgementTests
     public void The_progress_of_a_restore_rises_through_its_phases_and_a_repeated_step()
     {
         using var cancellation = new CancellationTokenSource();
-        var job = new Job(new JobView("id", "kind", "title", "s1", "caller", default), TimeProvider.System, cancellation);
+        var job = new Job(
+            new JobView("id", "kind", "title", "s1", "caller", default),
+            TimeProvider.System,
+            cancellation
+        );
         var progress = new RestoreProgress(job);
         (long Done, long Total)[] reports = [(0, 0), (500, 1000), (1000, 1000), (0, 0), (0, 8), (4, 8), (2, 8), (8, 8)];
         var shown = new List<string>();

@@ -59,7 +59,10 @@ internal sealed class ChainListing
             var own = await _sink.DescribeAsync(name, cancellationToken);
             try
             {
-                backups.AddRange(await AddChainAsync(name, own, cancellationToken) is { } found ? [found] : []);
+                if (await AddChainAsync(name, own, cancellationToken) is { } found)
+                {
+                    backups.Add(found);
+                }
             }
             catch (Exception exception) when (ChainFiles.IsRefusal(exception))
             {
@@ -169,7 +172,11 @@ internal sealed class ChainListing
         var files = ChainFiles.Unlisted(_sink);
         foreach (var (place, name) in increments.Index())
         {
-            files = place == tries ? await ChainFiles.ReadAsync(_sink, name.Base, cancellationToken) : files;
+            if (place == tries)
+            {
+                files = await ChainFiles.ReadAsync(_sink, name.Base, cancellationToken);
+            }
+
             if (
                 files.MayHave(name.Text)
                 && await TryReadAsync(name.Text, cancellationToken) is { } found

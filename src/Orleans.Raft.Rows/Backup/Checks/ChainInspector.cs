@@ -129,7 +129,11 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
         var (last, fault) = first.Problem is null
             ? Follow(full, start, numbered, completed)
             : (full, new(name, 0, first.Problem));
-        last = failed <= last.Increment?.Number ? Follow(full, start, numbered, failed.Value - 1).Last : last;
+        if (failed <= last.Increment?.Number)
+        {
+            last = Follow(full, start, numbered, failed.Value - 1).Last;
+        }
+
         var number = last.Increment?.Number ?? 0;
         var passed = links.FindAll(link => link.Name.Number <= number);
         if (

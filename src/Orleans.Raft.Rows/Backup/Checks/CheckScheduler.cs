@@ -52,7 +52,11 @@ internal sealed class CheckScheduler(BackupContext silo, BackupPeers peers) : Le
     protected override bool IsDue(BackupMetadata metadata, DateTimeOffset now)
     {
         var last = LeaseOf(metadata);
-        _known = last == _known.Lease ? _known : (last, Silo.Time.GetTimestamp());
+        if (last != _known.Lease)
+        {
+            _known = (last, Silo.Time.GetTimestamp());
+        }
+
         var intervals =
             (metadata.Chain?.Last?.Silo ?? metadata.LastGood?.Silo) == Silo.Name ? 1
             : last?.Silo == Silo.Name ? 2

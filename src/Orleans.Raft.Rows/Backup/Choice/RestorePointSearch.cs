@@ -74,7 +74,11 @@ internal sealed class RestorePointSearch(
         var gap = FindGap(full);
         var restorePoint = full;
         var lost = default(LostRestorePoint);
-        gap = readsAll ? Math.Min(gap, await FindDamageAsync(full, cancellationToken)) : gap;
+        if (readsAll)
+        {
+            gap = Math.Min(gap, await FindDamageAsync(full, cancellationToken));
+        }
+
         IncrementName? found = null;
         foreach (var increment in increments.Where(one => one.Begun <= time))
         {
@@ -97,7 +101,11 @@ internal sealed class RestorePointSearch(
 
             if (link.Problem is null && increment.Number < gap)
             {
-                restorePoint = found is null || link.Manifest!.Time > restorePoint.Time ? link.Manifest! : restorePoint;
+                if (found is null || link.Manifest!.Time > restorePoint.Time)
+                {
+                    restorePoint = link.Manifest!;
+                }
+
                 found = increment;
                 continue;
             }

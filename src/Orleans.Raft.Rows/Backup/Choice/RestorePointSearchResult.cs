@@ -66,7 +66,10 @@ internal sealed record RestorePointSearchResult(Guid? Cluster, DateTimeOffset La
             foreach (var trace in own.TakeWhile(one => one.RestorePoint!.Time > reached))
             {
                 var found = traces[traces.IndexOf(trace)] = await SearchAsync(trace.Name!, readsAll: true) ?? trace;
-                reached = found.RestorePoint?.Time > reached ? found.RestorePoint.Time : reached;
+                if (found.RestorePoint?.Time > reached)
+                {
+                    reached = found.RestorePoint.Time;
+                }
             }
         }
 

@@ -289,7 +289,10 @@ public static class RaftBackupSinkExtensions
         {
             progress?.Report(new(place, 0, "Looking for an earlier copy."));
             var had = await BackupManifest.ReadAsync(target, link.Name, BackupManifest.Complete, cancellationToken);
-            missing.AddRange(had?.Id == link.Id ? [] : [link]);
+            if (had?.Id != link.Id)
+            {
+                missing.Add(link);
+            }
         }
 
         var reader = new PartReader(source, "Copying", missing.Sum(static link => link.Bytes), progress);

@@ -91,7 +91,11 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
         do
         {
             block = await ReadBlockAsync(cancellationToken);
-            Metadata = block.Kind is BackupBlockKind.Metadata ? block.Content : Metadata;
+            if (block.Kind is BackupBlockKind.Metadata)
+            {
+                Metadata = block.Content;
+            }
+
             yield return block;
         } while (block.Kind is not BackupBlockKind.End);
     }

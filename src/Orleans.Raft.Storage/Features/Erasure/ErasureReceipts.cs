@@ -138,7 +138,11 @@ internal sealed class ErasureReceipts(ErasedItems items, IServiceProvider servic
         // The schedule deletes a backup once it has taken enough later ones, and its increments are no longer promised.
         var options = Backups.Silo.Options;
         var kept = options.Interval * (options.Keep + 1);
-        kept = options.KeepIncrements + (2 * options.Interval) is { } promised && promised > kept ? promised : kept;
+        if (options.KeepIncrements + (2 * options.Interval) is { } promised && promised > kept)
+        {
+            kept = promised;
+        }
+
         return place
             .Backups.Where(backup => backup.Time <= deleted)
             .Select(backup => new RaftRemnant(

@@ -74,7 +74,11 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureH
         var pageRows = Math.Clamp(waiting / 4, 1, MaxDeletions / Math.Clamp(sweeps, 1, Rules.Turns));
         var now = sweeps == 0 ? null : await Context.Services.Clock.GuessAsync(cancellationToken);
         LogChanges(Context.Pause.Reason, now?.ErrorOf(Host.Time.GetUtcNow()));
-        Context.Round = now is { } bounds ? new(bounds, pageRows) : Context.Round;
+        if (now is { } bounds)
+        {
+            Context.Round = new(bounds, pageRows);
+        }
+
         return now is not null;
     }
 

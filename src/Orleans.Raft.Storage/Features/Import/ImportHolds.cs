@@ -21,11 +21,13 @@ internal sealed class ImportHolds(PurgeHolds stored, PurgeHold[] earlier)
     /// <summary>The run has come to a state, whether or not its source has it.</summary>
     public void Pass(GrainId grain, string stateName)
     {
-        if (
-            _earlier.Count > 0
-            && PurgeHold.HashOf(RecordKey.Create(grain, stateName)) is var hash
-            && _earlier.Contains(hash)
-        )
+        if (_earlier.Count == 0)
+        {
+            return;
+        }
+
+        var hash = PurgeHold.HashOf(RecordKey.Create(grain, stateName));
+        if (_earlier.Contains(hash))
         {
             lock (_gate)
             {

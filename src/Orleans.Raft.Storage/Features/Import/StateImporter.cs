@@ -125,18 +125,27 @@ internal sealed class StateImporter(
 
     /// <summary>The class as which a grain reads a state; null if its class does not show the state.</summary>
     /// <exception cref="ArgumentException">It shows the name in another case, or for another provider.</exception>
-    public ImportedClass? RequireNoOther(GrainType type, string stateName) =>
-        FindClass(type, stateName)
-        ?? (
-            Array.Find(ClassesOf(type), one => stateName.Equals(one.StateName, StringComparison.OrdinalIgnoreCase))
-                is { } other
-                ? throw new ArgumentException(
-                    $"The grain type '{type}' has no state '{stateName}' in '{provider}', but '{other.StateName}' in "
-                        + $"'{other.Provider}'. Import into that one.",
-                    nameof(stateName)
-                )
-                : null
+    public ImportedClass? RequireNoOther(GrainType type, string stateName)
+    {
+        if (FindClass(type, stateName) is { } found)
+        {
+            return found;
+        }
+
+        var other = Array.Find(ClassesOf(type), one =>
+            stateName.Equals(one.StateName, StringComparison.OrdinalIgnoreCase)
         );
+        if (other is not null)
+        {
+            throw new ArgumentException(
+                $"The grain type '{type}' has no state '{stateName}' in '{provider}', but '{other.StateName}' in "
+                    + $"'{other.Provider}'. Import into that one.",
+                nameof(stateName)
+            );
+        }
+
+        return null;
+    }
 
     /// <summary>Imports rows. If their source fails, those before the failure are written.</summary>
     public Task<RaftImportProgress> RunAsync(
@@ -155,12 +164,18 @@ internal sealed class StateImporter(
         CancellationToken cancellationToken
     )
     {
-        await (source is ImportSource.Backup ? default : parts.Serializers.WriteGate.PassAsync(cancellationToken));
+        if (source is not ImportSource.Backup)
+        {
+            await parts.Serializers.WriteGate.PassAsync(cancellationToken);
+        }
+
+        ImportHolds? holds = null;
         var keepsCleared = options.Mode is RaftImportMode.KeepCleared or RaftImportMode.AddMissing;
-        var holds =
-            keepsCleared && !options.DryRun && source is not ImportSource.Part
-                ? await ImportHolds.BeginAsync(new(parts.Router, time), cancellationToken)
-                : null;
+        if (keepsCleared && !options.DryRun && source is not ImportSource.Part)
+        {
+            holds = await ImportHolds.BeginAsync(new(parts.Router, time), cancellationToken);
+        }
+
         var run = new Run(options, source, holds, options.IncludeErased ? null : erasures);
         var refused = new List<RaftSkippedState>();
         RaftImportProgress counts = default;
@@ -179,13 +194,20 @@ internal sealed class StateImporter(
             cancellationToken
         );
         run.Failure?.Throw();
-        await (holds?.CompleteAsync(cancellationToken) ?? Task.CompletedTask);
-        return options.OnSkipped is null && counts.Refused > 0
-            ? throw new RaftException(
+        if (holds is not null)
+        {
+            await holds.CompleteAsync(cancellationToken);
+        }
+
+        if (options.OnSkipped is null && counts.Refused > 0)
+        {
+            throw new RaftException(
                 $"The import into '{provider}' has ended with {counts}. Correct the refused rows, and import them "
                     + $"again. The first ones:{string.Concat(refused.Select(static one => Environment.NewLine + one))}"
-            )
-            : counts;
+            );
+        }
+
+        return counts;
 
         Task ReportAsync(List<ImportRow> chunk)
         {
@@ -195,7 +217,10 @@ internal sealed class StateImporter(
                 if (row.Skipped is { } skipped)
                 {
                     options.OnSkipped?.Invoke(skipped);
-                    refused.AddRange(skipped.Error is null || refused.Count == MaxNamedRefusals ? [] : [skipped]);
+                    if (skipped.Error is not null && refused.Count < MaxNamedRefusals)
+                    {
+                        refused.Add(skipped);
+                    }
                 }
             }
 
@@ -270,11 +295,15 @@ internal sealed class StateImporter(
         {
             var record = row.Record!;
             run.Holds?.Pass(record.GrainId, record.StateName);
-            row.Outcome =
-                FamilyMetadata.IsMetadata(record.GrainId) || OutboxBackup.IsEvent(record) ? ImportOutcome.Absent
-                : erased.Contains(record.GrainId) ? ImportOutcome.Erased
-                : null;
-            if (row.Outcome is null && await CheckAsync(row, run, stopping) is { } indexKeys)
+            if (FamilyMetadata.IsMetadata(record.GrainId) || OutboxBackup.IsEvent(record))
+            {
+                row.Outcome = ImportOutcome.Absent;
+            }
+            else if (erased.Contains(record.GrainId))
+            {
+                row.Outcome = ImportOutcome.Erased;
+            }
+            else if (await CheckAsync(row, run, stopping) is { } indexKeys)
             {
                 open.Add((row, new(record, indexKeys)));
             }
@@ -345,7 +374,11 @@ internal sealed class StateImporter(
             return null;
         }
 
-        await (run.Holds?.HoldAsync(key, stopping) ?? Task.CompletedTask);
+        if (run.Holds is not null)
+        {
+            await run.Holds.HoldAsync(key, stopping);
+        }
+
         return indexKeys;
     }
 

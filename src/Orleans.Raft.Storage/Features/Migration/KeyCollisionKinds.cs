@@ -28,10 +28,22 @@ internal readonly record struct KeyCollisionKinds(
     public string RowOf(RaftStateId id)
     {
         var key = $"{id.GrainId.Key}";
-        key = ParsesNumbers ? AsNumber(key) ?? key : key;
-        key = DropsZero && key is ['0', '+', _, ..] && AsNumber(key[2..]) is null ? key[2..] : key;
+        if (ParsesNumbers)
+        {
+            key = AsNumber(key) ?? key;
+        }
+
+        if (DropsZero && key is ['0', '+', _, ..] && AsNumber(key[2..]) is null)
+        {
+            key = key[2..];
+        }
+
         var row = $"{(DropsType ? "" : $"{id.GrainId.Type}")}\0{key}\0{id.StateName}";
-        row = IgnoresCase ? row.ToUpperInvariant() : row;
+        if (IgnoresCase)
+        {
+            row = row.ToUpperInvariant();
+        }
+
         return ReplacesSigns ? WithoutSigns(row)
             : ReplacesBackslashes ? row.Replace('\\', '/')
             : row;

@@ -26,7 +26,11 @@ internal static class ListingSlotSorter
         {
             while (await next)
             {
-                filling = part.Count == 0 ? Deadline.After(LongestWait, migration.Time) : filling;
+                if (part.Count == 0)
+                {
+                    filling = Deadline.After(LongestWait, migration.Time);
+                }
+
                 part.Enqueue(states.Current, await SlotOfAsync(states.Current, migration.Router, cancellationToken));
                 next = states.MoveNextAsync().AsTask();
                 await (

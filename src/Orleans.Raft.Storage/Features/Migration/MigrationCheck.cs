@@ -146,7 +146,13 @@ internal sealed partial class MigrationCheck(
     public async Task<RaftMoveReport> RequireNoLossAsync(RaftMoveEnd end, CancellationToken cancellationToken)
     {
         var accepted = new List<RaftMoveProblem>();
-        _pass.OnFailed = problem => accepted.AddRange(accepted.Count < end.AcceptedLosses ? [problem] : []);
+        _pass.OnFailed = problem =>
+        {
+            if (accepted.Count < end.AcceptedLosses)
+            {
+                accepted.Add(problem);
+            }
+        };
         var keepsRaft = !migrationState.IsOutward && !end.GoesBack;
         var isDown = keepsRaft && !await _probe.AnswersAsync(cancellationToken);
         await (

@@ -288,10 +288,11 @@ internal sealed class MigrationManagement(ProviderMigration migration, Migration
         var goal = isOutward == ending.GoesBack ? RaftMovePhase.InRaft : RaftMovePhase.InOther;
         if (migrationState.Phase is RaftMovePhase.Moving)
         {
-            report =
-                isOutward && ending.GoesBack
-                    ? report
-                    : await CheckEndAsync(migrationState, ending, check, cancellationToken);
+            if (!isOutward || !ending.GoesBack)
+            {
+                report = await CheckEndAsync(migrationState, ending, check, cancellationToken);
+            }
+
             await SwitchAsync(migrationState, goal, cancellationToken);
         }
         else if (migrationState.Phase != goal)

@@ -113,7 +113,10 @@ internal sealed class OtherProviders(ProviderMigration migration)
                 return (route, name);
             }
 
-            found = route is Route.Nowhere ? (route, name) : found;
+            if (route is Route.Nowhere)
+            {
+                found = (route, name);
+            }
         }
 
         return found;
@@ -177,10 +180,11 @@ internal sealed class OtherProviders(ProviderMigration migration)
         async Task<string> TraceAsync()
         {
             var key = $"{Platform.Current.NewGuid():N}";
-            key =
-                migration.Classes.KeysOf(id.GrainId.Type) is KeyKind.Integer
-                    ? $"7{key[^15..]}".ToUpperInvariant()
-                    : key;
+            if (migration.Classes.KeysOf(id.GrainId.Type) is KeyKind.Integer)
+            {
+                key = $"7{key[^15..]}".ToUpperInvariant();
+            }
+
             var trace = new ReadTraces.Trace(id with { GrainId = GrainId.Create(id.GrainId.Type, key) }, true);
             foreach (var storage in StoragesOf(name))
             {

@@ -288,7 +288,8 @@ internal sealed class ProviderMigration
     // A key that leads to another row would count as a state that does not exist.
     private async ValueTask<RaftStateId> RestoreCheckedAsync(RaftStateId listed, CancellationToken cancellationToken)
     {
-        if (RestoreKey(listed) is var id && id == listed)
+        var id = RestoreKey(listed);
+        if (id == listed)
         {
             return listed;
         }

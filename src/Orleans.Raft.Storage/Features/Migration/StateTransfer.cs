@@ -340,7 +340,8 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         }
 
         // The row is now known, so the mirror may replace it.
-        if (await migration.Groups.ReadAsync(id, cancellationToken) is var now && !now.PendingVersion.Admits(source))
+        var now = await migration.Groups.ReadAsync(id, cancellationToken);
+        if (!now.PendingVersion.Admits(source))
         {
             await migration.Groups.TryMarkAsync(now, ExpectedVersion.Of(source), cancellationToken);
         }
@@ -542,10 +543,10 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         )
         {
             var again = await type.ReadAsync(migration.Other, id, cancellationToken);
-            changed =
-                again.ETag == other.ETag && found.Expected.Admits(other)
-                    ? [.. changed.Except(Compare(again.State))]
-                    : changed;
+            if (again.ETag == other.ETag && found.Expected.Admits(other))
+            {
+                changed = [.. changed.Except(Compare(again.State))];
+            }
         }
 
         return changed is [] ? null : $"'{migration.Other.Name}' has another value of {string.Join(", ", changed)}";

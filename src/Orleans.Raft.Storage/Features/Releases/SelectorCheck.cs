@@ -99,7 +99,10 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             next.Add(code);
         }
 
-        check.History = next.SequenceEqual(known) ? check.History : check.History with { Selectors = [.. next] };
+        if (!next.SequenceEqual(known))
+        {
+            check.History = check.History with { Selectors = [.. next] };
+        }
     }
 
     /// <summary>

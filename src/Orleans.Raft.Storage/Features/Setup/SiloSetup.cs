@@ -87,8 +87,15 @@ internal sealed class SiloSetup(IServiceCollection registered, IServiceProvider 
         var configured = Configured(new EndpointOptions { SiloPort = NotSet, GatewayPort = NotSet });
         if (port > SiloPortOffset)
         {
-            options.SiloPort = configured.SiloPort == NotSet ? port - SiloPortOffset : options.SiloPort;
-            options.GatewayPort = configured.GatewayPort == NotSet ? port - GatewayPortOffset : options.GatewayPort;
+            if (configured.SiloPort == NotSet)
+            {
+                options.SiloPort = port - SiloPortOffset;
+            }
+
+            if (configured.GatewayPort == NotSet)
+            {
+                options.GatewayPort = port - GatewayPortOffset;
+            }
         }
 
         if (options.AdvertisedIPAddress is null && OwnAddress.Find(host, voters.Values) is { } address)

@@ -221,7 +221,11 @@ internal sealed partial class Participant<T>
         var commits = changes.FindAll(static one => one.IsManagedHere);
         foreach (var one in changes)
         {
-            one.Stage = one.IsManagedHere ? TransactionStage.Committing : one.Stage;
+            if (one.IsManagedHere)
+            {
+                one.Stage = TransactionStage.Committing;
+            }
+
             one.MayBeStored = !one.IsManagedHere && one != _early;
             one.IsStoredEarly |= one == _early;
         }

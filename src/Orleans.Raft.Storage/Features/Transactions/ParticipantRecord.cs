@@ -31,7 +31,11 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
     public async Task<TransactionalStateRecord<T>> LoadAsync()
     {
         await storage.ReadStateAsync(id.StateName, id.GrainId, _state);
-        _state.State = _state.RecordExists ? _state.State : TransactionalClass<T>.Create(null, 0);
+        if (!_state.RecordExists)
+        {
+            _state.State = TransactionalClass<T>.Create(null, 0);
+        }
+
         _state.IsPlaceholder = !TransactionalClass<T>.HasHadValue(_state.State) && !await HasTombstoneAsync();
         return _state.State;
     }

@@ -110,7 +110,11 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
 
         public override async Task<StepResult> StepAsync(CancellationToken cancellationToken)
         {
-            _began = _cursor.IsEmpty ? time.GetTimestamp() : _began;
+            if (_cursor.IsEmpty)
+            {
+                _began = time.GetTimestamp();
+            }
+
             var query = GrainQuery.List(_cursor, IndexOf(_cursor.Span) is null ? ProbeBytes : PageBytes);
             var bytes = await Replica.QueryAsync(query.Encode(), cancellationToken);
             _ = SplitCodec.TryUnlabel(ref bytes, out _);

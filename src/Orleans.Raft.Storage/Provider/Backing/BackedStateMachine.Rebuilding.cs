@@ -274,11 +274,23 @@ internal sealed partial class BackedStateMachine
 
         // A payload that no replica has is reported and searched for again; the silo goes on without it. The result is
         // not final if the storage did not answer, or if the other replicas did not: they may be starting too.
-        _unansweredSince = unanswered == 0 || rebuilt > 0 ? time.GetTimestamp() : _unansweredSince;
+        if (unanswered == 0 || rebuilt > 0)
+        {
+            _unansweredSince = time.GetTimestamp();
+        }
+
         var isSure = unread == 0 && (unanswered == 0 || time.GetElapsedTime(_unansweredSince) >= OthersTime);
         _missed = missed;
-        _unread = unread == 0 ? null : _unread;
-        _searched = isSure ? place : _searched;
+        if (unread == 0)
+        {
+            _unread = null;
+        }
+
+        if (isSure)
+        {
+            _searched = place;
+        }
+
         metrics.Rebuilt(_group.Name, rebuilt);
         if (missing > 0)
         {

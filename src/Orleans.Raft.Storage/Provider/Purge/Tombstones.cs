@@ -59,10 +59,16 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     public static bool IsOfFirstPass(PurgeStep step) => step.Pass?.Cursor is [Records, ..];
 
     /// <summary>A command for a state without a record must name the fence.</summary>
-    public WriteRefusal? Check(in StateWrite write) =>
-        !write.HasRecord && FenceOf(write.Rows, write.Command.Key.Span) is var fence && fence != write.Command.Fence
-            ? new(GrainResult.Fenced, fence)
-            : null;
+    public WriteRefusal? Check(in StateWrite write)
+    {
+        if (write.HasRecord)
+        {
+            return null;
+        }
+
+        var fence = FenceOf(write.Rows, write.Command.Key.Span);
+        return fence != write.Command.Fence ? new(GrainResult.Fenced, fence) : null;
+    }
 
     public void Commit(ref StateWrite write)
     {
@@ -181,8 +187,11 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
         !constants.Slots.IsEmpty && gate.Stage is MigrationStage.Open;
 
     // A move copies tombstones without purge rows, so a first pass follows it.
-    private static PurgePass? PassOf(byte[]? row, MigrationGate gate) =>
-        row is not null && PurgePass.Parser.ParseFrom(row) is var pass && pass.MoveEpoch == gate.Epoch ? pass : null;
+    private static PurgePass? PassOf(byte[]? row, MigrationGate gate)
+    {
+        var pass = row is null ? null : PurgePass.Parser.ParseFrom(row);
+        return pass?.MoveEpoch == gate.Epoch ? pass : null;
+    }
 
     private static byte[] FenceKeyOf(ulong kind) => [StoredTags.StateRows.PurgeFence, .. BytesOf(kind)];
 
@@ -203,8 +212,9 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     private void Purge(IScannedRows rows, GroupConstants constants, long cutoff, ReadOnlySpan<byte> key)
     {
         var rowKey = RecordRow.KeyOf(key);
+        var slot = layout.SlotOf(rowKey);
         if (
-            layout.SlotOf(rowKey) is var slot and >= 0
+            slot >= 0
             && constants.Owns((ushort)slot)
             && rows.Get(rowKey) is { } row
             && RecordRow.Decode(row) is { Exists: false } record

@@ -104,7 +104,8 @@ internal sealed class InDoubtWrites(GroupRouter router)
                 return;
             }
 
-            if (WritePrecondition.Parse(state.ETag) is var known && known.Holds(found))
+            var known = WritePrecondition.Parse(state.ETag);
+            if (known.Holds(found))
             {
                 state.ETag = known.OrWrittenBy(copy, deletes: false).ToETag();
                 _states.AddOrUpdate(state, Resolving);

@@ -131,7 +131,11 @@ internal sealed class MemoryGroupLog(RaftGroupId group, long generation) : ILogR
                 case LogOperationKind.Reset:
                     _log.ResetTo(operation.Position, operation.ConfState!);
                     _bytes = 0;
-                    _generation = operation.Generation == 0 ? _generation : operation.Generation;
+                    if (operation.Generation != 0)
+                    {
+                        _generation = operation.Generation;
+                    }
+
                     break;
                 case LogOperationKind.Compact:
                     // The term comes from the log, not from the caller.

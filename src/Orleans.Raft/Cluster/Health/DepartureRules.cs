@@ -88,7 +88,8 @@ internal static class DepartureRules
             .Placements(catalog)
             .Where(placement => placement.IsOn(silo))
             .ToLookup(placement => UnregisteredGroups.IsAbandoned(placement, name => seen[name].Report));
-        if (held[false].Count() is var replicas and > 0)
+        var replicas = held[false].Count();
+        if (replicas > 0)
         {
             yield return $"it has {replicas} replicas";
         }

@@ -46,7 +46,8 @@ internal sealed class LeaderDistribution
         var load = Load;
         foreach (var group in Held)
         {
-            if (_holders[group].MinBy(load) is var to && Load(_chosen[group]) - Load(to) >= 2)
+            var to = _holders[group].MinBy(load);
+            if (Load(_chosen[group]) - Load(to) >= 2)
             {
                 Give(group, to);
             }

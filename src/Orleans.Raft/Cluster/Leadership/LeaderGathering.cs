@@ -97,7 +97,8 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
     /// <summary>Renews the stance once a second. Called with each tick.</summary>
     public void OnTick(TimeSpan now)
     {
-        if (now - _last.At is var elapsed && elapsed < Second)
+        var elapsed = now - _last.At;
+        if (elapsed < Second)
         {
             return;
         }
@@ -112,7 +113,10 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
         if (calls >= LeastCalls)
         {
             _busy = (now, now - _busy.Last < SpreadingTime ? _busy.Seconds + 1 : 1);
-            _busyUntil = _busy.Seconds >= BusySeconds ? now + BusyMemory : _busyUntil;
+            if (_busy.Seconds >= BusySeconds)
+            {
+                _busyUntil = now + BusyMemory;
+            }
         }
 
         // Silos that share a machine gain nothing from each other, whether it is busy or has idle time for all of them.
@@ -142,7 +146,11 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
             needsSpread || now < _refusesUntil ? Gathering.Refused
             : now < _busyUntil ? Gathering.Wanted
             : Gathering.Accepted;
-        _onUntil = IsOn ? now + SpreadingTime : _onUntil;
+        if (IsOn)
+        {
+            _onUntil = now + SpreadingTime;
+        }
+
         _wasOnLately = now < _onUntil;
     }
 

@@ -132,7 +132,11 @@ internal sealed partial class LoadMonitor(
         foreach (var replica in groups.IsIdle ? [] : groups.Replicas)
         {
             var behind = replica.Behind(now);
-            wait = behind.Wait > wait ? behind.Wait : wait;
+            if (behind.Wait > wait)
+            {
+                wait = behind.Wait;
+            }
+
             unapplied = unapplied + behind.Bytes;
         }
 

@@ -94,12 +94,14 @@ internal sealed partial class CatalogMaintenance(
             yield break;
         }
 
-        if (roster.OwnSettingIn(known) is var holderSetting && holderSetting != own.HolderSetting)
+        var holderSetting = roster.OwnSettingIn(known);
+        if (holderSetting != own.HolderSetting)
         {
             yield return new CatalogStep.Declare(settings.Silo, settings.Process, holderSetting);
         }
 
-        if (settings.Placement().Zone is var zone && zone != own.Zone)
+        var zone = settings.Placement().Zone;
+        if (zone != own.Zone)
         {
             yield return new CatalogStep.Locate(settings.Silo, zone);
         }

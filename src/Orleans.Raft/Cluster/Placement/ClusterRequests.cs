@@ -127,7 +127,8 @@ internal sealed partial class ClusterRequests(
             cancellationToken,
             isDrain: acceptedLoss is not null
         );
-        if (request.Changes.Count(static change => change.Add.IsEmpty) is var lacking and > 0)
+        var lacking = request.Changes.Count(static change => change.Add.IsEmpty);
+        if (lacking > 0)
         {
             LogFewerReplicas(settings.Logger, silo, lacking);
         }

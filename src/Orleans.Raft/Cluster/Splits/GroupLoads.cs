@@ -74,7 +74,8 @@ internal sealed class GroupLoads(RaftSiloSettings settings, GroupRegistry groups
 
         _looks++;
         _starvedLooks += Platform.Current.HasSpareProcessor ? 0 : 1;
-        if (settings.Clock.Now - _began is var length && length < WindowLength)
+        var length = settings.Clock.Now - _began;
+        if (length < WindowLength)
         {
             return;
         }

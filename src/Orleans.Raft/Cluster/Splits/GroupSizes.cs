@@ -131,7 +131,8 @@ internal sealed class GroupSizes(
 
             bool Add(StateRow row)
             {
-                if (replica.SlotOf(row.Key) is var slot and >= 0)
+                var slot = replica.SlotOf(row.Key);
+                if (slot >= 0)
                 {
                     var size = row.Key.Length + row.Value.Length;
                     total = total + size;

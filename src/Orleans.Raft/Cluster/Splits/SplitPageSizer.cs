@@ -84,10 +84,17 @@ internal sealed class SplitPageSizer(int firstPageBytes, int maxPageBytes, TimeS
         else if (took is not null && !isSmall && bytes > _lastBytes / 2)
         {
             _smallBytes = Doubled(_smallBytes);
-            _pause = bytes > _lastBytes * 0.9 && _pause * 2 <= longestPause ? _pause * 2 : _pause;
+            if (bytes > _lastBytes * 0.9 && _pause * 2 <= longestPause)
+            {
+                _pause = _pause * 2;
+            }
         }
 
-        _lastBytes = took is null && !_hasYielded ? _lastBytes : bytes;
+        if (took is not null || _hasYielded)
+        {
+            _lastBytes = bytes;
+        }
+
         _hasYielded = false;
         return took is not null && (isSmall || took <= _pause);
     }

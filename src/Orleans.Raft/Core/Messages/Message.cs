@@ -125,7 +125,11 @@ public sealed partial class Message
         IsCampaignTransfer = false;
         Promise = default;
         Snapshot = null;
-        _ownEntries = _ownEntries?.Capacity > MaxKeptEntries ? null : _ownEntries;
+        if (_ownEntries?.Capacity > MaxKeptEntries)
+        {
+            _ownEntries = null;
+        }
+
         _ownEntries?.Clear();
         _ownResponses?.Clear();
         Entries = NoEntries;

@@ -121,7 +121,10 @@ internal static class GrainCallerResolver
                 return caller;
             }
 
-            longest = caller.TimeLeft is null || caller.TimeLeft > longest.TimeLeft ? caller : longest;
+            if (caller.TimeLeft is null || caller.TimeLeft > longest.TimeLeft)
+            {
+                longest = caller;
+            }
         }
 
         return longest;

@@ -88,7 +88,8 @@ internal sealed class PeerCertificateRoles(RaftTlsOptions options)
         List<string> names = [];
         for (var reader = new AsnReader(extension.RawData, AsnEncodingRules.DER).ReadSequence(); reader.HasData; )
         {
-            if (reader.PeekTag() is var tag && (tag == DnsName || tag == UriName))
+            var tag = reader.PeekTag();
+            if (tag == DnsName || tag == UriName)
             {
                 names.Add(reader.ReadCharacterString(UniversalTagNumber.IA5String, tag));
             }

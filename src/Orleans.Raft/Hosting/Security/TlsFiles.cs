@@ -176,7 +176,10 @@ internal sealed partial class TlsFiles : IDisposable
                 Use(files);
             }
 
-            _finding = hash == _used ? null : _finding;
+            if (hash == _used)
+            {
+                _finding = null;
+            }
         }
         catch (Exception failure)
         {

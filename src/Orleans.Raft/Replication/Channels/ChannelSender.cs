@@ -244,7 +244,10 @@ internal sealed class ChannelSender
     {
         lock (_gate)
         {
-            _lastSent = _stretch == 1 ? _clock.Now - IdleInterval : _lastSent;
+            if (_stretch == 1)
+            {
+                _lastSent = _clock.Now - IdleInterval;
+            }
         }
     }
 
@@ -515,7 +518,10 @@ internal sealed class ChannelSender
                 WantsReceipt = wantsReceipt || _frames.Count == 0,
             };
             _lastSent = now;
-            _lastReceiptRequest = wantsReceipt ? now : _lastReceiptRequest;
+            if (wantsReceipt)
+            {
+                _lastReceiptRequest = now;
+            }
         }
 
         return true;
@@ -590,9 +596,11 @@ internal sealed class ChannelSender
     private bool MayTakeLoad_Locked(TimeSpan now) =>
         _open.AwaitedBytes == 0 || (HasPlace_Locked(now, reserved: 1) && _load.SentBytes < _flow.Limit);
 
-    private bool HasPlace_Locked(TimeSpan now, int reserved) =>
-        _open.AwaitedCount + reserved - Batches_Locked(now) is var beyond
-        && (beyond < 0 || _flow.NetworkDelay.Admits(beyond, now - _lastSent));
+    private bool HasPlace_Locked(TimeSpan now, int reserved)
+    {
+        var beyond = _open.AwaitedCount + reserved - Batches_Locked(now);
+        return beyond < 0 || _flow.NetworkDelay.Admits(beyond, now - _lastSent);
+    }
 
     // A late receipt may mean a lost batch or a slower link. The other groups' heartbeats must not wait until that is
     // certain.

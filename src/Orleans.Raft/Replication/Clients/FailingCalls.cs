@@ -42,7 +42,8 @@ internal sealed class FailingCalls(IReplicaClock clock)
     public void OnDone(RaftGroupId group, bool isWrite)
     {
         // Rarely written, because all callers share it.
-        if (clock.Now is var now && now - Precision > AnsweredAt(isWrite))
+        var now = clock.Now;
+        if (now - Precision > AnsweredAt(isWrite))
         {
             Volatile.Write(ref _answeredAt[isWrite ? 1 : 0], now.Ticks);
         }

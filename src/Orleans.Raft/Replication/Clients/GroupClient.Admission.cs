@@ -110,8 +110,16 @@ internal sealed partial class GroupClient
     // A channel notices silence a little late, and a full disk is no matter of load.
     private void DecideGrace_Locked(TimeSpan now)
     {
-        Tasks.CrowdedAt = IsCrowded ? now : Tasks.CrowdedAt;
-        Tasks.OverworkedAt = IsCrowded && _settings.Admission!.LacksProcessors() ? now : Tasks.OverworkedAt;
+        if (IsCrowded)
+        {
+            Tasks.CrowdedAt = now;
+        }
+
+        if (IsCrowded && _settings.Admission!.LacksProcessors())
+        {
+            Tasks.OverworkedAt = now;
+        }
+
         var isOverworked = now - Tasks.OverworkedAt < _settings.Budget;
         var isGranted =
             now - Tasks.CrowdedAt < _settings.Budget

@@ -51,9 +51,11 @@ internal sealed partial class GroupClient
         }
     }
 
-    private bool HasPlace_Locked(TimeSpan now) =>
-        Tasks.Batches.Count - _settings.MaxBatches is var beyond
-        && (beyond < 0 || _routes.NetworkDelay.Admits(beyond, now - Tasks.Batches[^1].SentAt, roundTrips: 2));
+    private bool HasPlace_Locked(TimeSpan now)
+    {
+        var beyond = Tasks.Batches.Count - _settings.MaxBatches;
+        return beyond < 0 || _routes.NetworkDelay.Admits(beyond, now - Tasks.Batches[^1].SentAt, roundTrips: 2);
+    }
 
     private void Register_Locked(TimeSpan now)
     {

@@ -166,7 +166,11 @@ internal sealed partial class GroupClient
                     _settings.Calls?.OnDone(_group, isWrite: false);
                     Tasks.ReadLine.OnAnswer(_clock.Now);
                     Tasks.AnswerBytes += (answer.Length - Tasks.AnswerBytes) / 8;
-                    _own.AnswerAt = by == _routes.Local ? _clock.Now : _own.AnswerAt;
+                    if (by == _routes.Local)
+                    {
+                        _own.AnswerAt = _clock.Now;
+                    }
+
                     read.By = by;
                     read.Complete(answer);
                     break;
@@ -187,7 +191,10 @@ internal sealed partial class GroupClient
                         if (kind == RefusalKind.Gone)
                         {
                             read.Lost.Add(by);
-                            read.Cause = answer.IsEmpty ? read.Cause : DescribeLack(by, answer.Span);
+                            if (!answer.IsEmpty)
+                            {
+                                read.Cause = DescribeLack(by, answer.Span);
+                            }
                         }
 
                         read.To = ReplicaId.None;

@@ -547,7 +547,8 @@ internal sealed partial class GroupClient : IGroupClientPort
     private void OnCancelled_Locked(bool isWrite, QueuedRequest request)
     {
         var deadline = LineOf_Locked(isWrite).DeadlineOf(request);
-        if (AgeOf(deadline, _clock.Now) is var waited && waited >= _settings.ResendAfter / 2)
+        var waited = AgeOf(deadline, _clock.Now);
+        if (waited >= _settings.ResendAfter / 2)
         {
             var error = $"{_group}: the caller cancelled it after {waited.TotalMilliseconds:0} ms without an answer.";
             _settings.Calls?.OnFailed(_group, isWrite, waited, error);

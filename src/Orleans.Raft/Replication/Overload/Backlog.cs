@@ -66,7 +66,11 @@ internal sealed class Backlog(TimeSpan timeout)
             _measuredAt = now;
         }
 
-        _rejections = now - _rejections?.Last < Memory ? _rejections : null;
+        if (now - _rejections?.Last >= Memory)
+        {
+            _rejections = null;
+        }
+
         var isLong = length * _seconds > _answered * timeout.TotalSeconds / 10;
         _standingSince = isLong || IsShedding ? _standingSince ?? now : null;
         var wait = (timeout * 2 / 3) - (_rejections is var (first, last) ? (last - first) * Fall : TimeSpan.Zero);

@@ -102,7 +102,11 @@ internal sealed class RequestQueue(GroupClientSettings settings)
 
         request.Place = _line.AddLast(request);
         request.RejectAt = request.CameAt + LongestWaitOf(caller);
-        _earliest = request.RejectAt < _earliest ? request.RejectAt : _earliest;
+        if (request.RejectAt < _earliest)
+        {
+            _earliest = request.RejectAt;
+        }
+
         return false;
     }
 

@@ -36,7 +36,11 @@ internal sealed class CallerLatencies
             {
                 var calls = Interlocked.Exchange(ref _buckets[bucket], 0);
                 var latency = LeastMilliseconds * Math.Pow(2, (double)bucket / BucketsPerDoubling);
-                tail = count <= slowest ? latency : tail;
+                if (count <= slowest)
+                {
+                    tail = latency;
+                }
+
                 count = count + calls;
                 sum = sum + (calls * latency);
             }

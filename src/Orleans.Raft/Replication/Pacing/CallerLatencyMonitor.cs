@@ -73,7 +73,11 @@ internal sealed class CallerLatencyMonitor(TimeSpan began)
         hasCallers |= _restraint > 0 && window.PerSecond * window.Mean >= TimeSpan.MillisecondsPerSecond;
         if (!hasCallers)
         {
-            _restraint = isOverloaded ? _restraint : 0;
+            if (!isOverloaded)
+            {
+                _restraint = 0;
+            }
+
             _isProbing = false;
         }
         else if (_isProbed && Math.Max(Restraint, ofOthers) == SiloLoad.MostRestraint)

@@ -154,7 +154,11 @@ internal sealed class AppendQueue(ReplicaContext context)
             }
 
             _first = append.Next;
-            _last = _first is null ? null : _last;
+            if (_first is null)
+            {
+                _last = null;
+            }
+
             append.Next = null;
             _isSwitching = append.Install is not null;
         }

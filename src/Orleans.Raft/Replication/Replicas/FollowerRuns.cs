@@ -137,7 +137,10 @@ internal sealed class FollowerRuns(ReplicaContext context)
             if (Serves(progress) is not null)
             {
                 PaceOf(peer).IsNeeded = !peer.IsSpare;
-                slowest = !peer.IsSpare && PaceOf(peer).Usual > slowest ? PaceOf(peer).Usual : slowest;
+                if (!peer.IsSpare && PaceOf(peer).Usual > slowest)
+                {
+                    slowest = PaceOf(peer).Usual;
+                }
             }
         }
 
@@ -166,7 +169,11 @@ internal sealed class FollowerRuns(ReplicaContext context)
             return true;
         }
 
-        _pause.Next = holds && last - _run.After >= LeastPause ? LeastPause : _pause.Next;
+        if (holds && last - _run.After >= LeastPause)
+        {
+            _pause.Next = LeastPause;
+        }
+
         _run = (last, 0);
         return false;
     }

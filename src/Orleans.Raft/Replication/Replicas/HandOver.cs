@@ -108,7 +108,10 @@ internal sealed class HandOver(ReplicaContext context)
         if (_stoppingTerm != context.Node.Term || IsTransferring)
         {
             To(isEligible, "its silo stops");
-            _stoppingTerm = IsTransferring ? context.Node.Term : _stoppingTerm;
+            if (IsTransferring)
+            {
+                _stoppingTerm = context.Node.Term;
+            }
         }
     }
 

@@ -45,7 +45,11 @@ internal sealed class MissingFiles(string description)
             return true;
         }
 
-        _dropped = _dropped.Term == append.Term ? _dropped : (append.Term, append.Entries[^1].Index, tick);
+        if (_dropped.Term != append.Term)
+        {
+            _dropped = (append.Term, append.Entries[^1].Index, tick);
+        }
+
         return false;
     }
 

@@ -50,7 +50,11 @@ internal sealed class ProposalPause(Guid barrierId, IReplicaClock clock)
     {
         lock (_gate)
         {
-            _end = Current is Stage.Prepared ? clock.Now + limit : _end;
+            if (Current is Stage.Prepared)
+            {
+                _end = clock.Now + limit;
+            }
+
             return TryMove(Stage.Prepared, Stage.Holding);
         }
     }
@@ -63,7 +67,10 @@ internal sealed class ProposalPause(Guid barrierId, IReplicaClock clock)
     {
         lock (_gate)
         {
-            _stage = _stage is Stage.Released ? _stage : Stage.Abandoned;
+            if (_stage is not Stage.Released)
+            {
+                _stage = Stage.Abandoned;
+            }
         }
     }
 

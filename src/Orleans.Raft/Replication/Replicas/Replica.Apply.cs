@@ -94,7 +94,11 @@ internal sealed partial class Replica
         }
 
         // A wait for rows begins here, and counts like a wait for the state store.
-        _applyingSince = queue.WaitsForRows ? _applyingSince : _context.Clock.Now;
+        if (!queue.WaitsForRows)
+        {
+            _applyingSince = _context.Clock.Now;
+        }
+
         return queue.TryTake();
     }
 

@@ -210,7 +210,11 @@ internal sealed partial class Replica
         var isLeader = soft.Role == RaftRole.Leader;
         _context.Soft = soft;
         _context.SoftTerm = Node.Term;
-        _context.LedTerm = isLeader ? Node.Term : _context.LedTerm;
+        if (isLeader)
+        {
+            _context.LedTerm = Node.Term;
+        }
+
         _handOver.OnRoleChanged(_applyBlockedReason is not null);
         ReplicaEvents.LogSoftState(_context.Logger, Silo.ElectionLevel(), Group, Id, Node.Term, soft.Role, soft.Leader);
         if (wasLeader != isLeader)

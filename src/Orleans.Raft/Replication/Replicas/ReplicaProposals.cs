@@ -76,12 +76,10 @@ internal sealed class ReplicaProposals(
                 _openEntries.Dequeue();
             }
 
-            return _openEntries.Count - Window is var beyond
-                && (
-                    beyond < 0
-                    || MayAddFullEntry
-                    || context.Outlet.NetworkDelay.Admits(beyond, context.Now - _lastEntryAt)
-                );
+            var beyond = _openEntries.Count - Window;
+            return beyond < 0
+                || MayAddFullEntry
+                || context.Outlet.NetworkDelay.Admits(beyond, context.Now - _lastEntryAt);
         }
     }
 

@@ -26,7 +26,11 @@ internal struct LaggingMembers
             .Voters.Concat(members.VotersOutgoing)
             .Concat(members.Learners)
             .Any(id => id != context.Id && context.Peers.TryFind(id, out var peer) && !context.Silo.IsAlive(peer.Silo));
-        _absentAt = isOneAbsent ? context.Now : _absentAt;
+        if (isOneAbsent)
+        {
+            _absentAt = context.Now;
+        }
+
         if (context.Node.Role != RaftRole.Leader)
         {
             // A follower does not know what an absent member has, and may become the leader before that member has

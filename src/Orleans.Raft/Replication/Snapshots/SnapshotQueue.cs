@@ -114,7 +114,10 @@ internal sealed class SnapshotQueue(int limit)
             lock (queue._gate)
             {
                 RenewedAt = now;
-                Urgency = urgency is SnapshotUrgency.None ? Urgency : urgency;
+                if (urgency is not SnapshotUrgency.None)
+                {
+                    Urgency = urgency;
+                }
             }
         }
 

@@ -48,8 +48,10 @@ internal sealed class SnapshotReceiver(ReplicaContext context, Action<long> dele
         {
             var install = _install;
             var from = item.From;
-            install.Deferred =
-                part.Number == 0 ? (() => Store(install, silo, from, part), context.Now) : install.Deferred;
+            if (part.Number == 0)
+            {
+                install.Deferred = (() => Store(install, silo, from, part), context.Now);
+            }
         }
 
         if (_install.IsBusy || _install.Deferred is not null)

@@ -94,7 +94,10 @@ internal sealed class ColdRowPrefetcher(IKeyedStateMachine machine, IStateStore 
             found = disk.TryGetCached(generation, StateKeys.OfUser(key), out var row)
                 ? new PrefetchedRow(key, row)
                 : null;
-            found = row is not null && machine.HasPieces(new(key, row)) ? null : found;
+            if (row is not null && machine.HasPieces(new(key, row)))
+            {
+                found = null;
+            }
         }
 
         return reach is QueryScope.Page || (reach is not QueryScope.Nothing && found is null && disk.IsSlow)

@@ -42,7 +42,10 @@ internal sealed class ReplicaRowPrefixCache(IKeyedStateMachine machine, IBackgro
         {
             var head = row is null ? [] : row.AsSpan(0, machine.HeadBytesOf(key[1..], row));
             table.Set(owner, key, head, row?.Length ?? 0);
-            _kept = ++_unasked > MostUnasked ? null : _kept;
+            if (++_unasked > MostUnasked)
+            {
+                _kept = null;
+            }
         }
     }
 

@@ -230,7 +230,10 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         base.Shrink();
         _loaded = null;
-        _batch = _batch is { IsEmpty: true } ? null : _batch;
+        if (_batch is { IsEmpty: true })
+        {
+            _batch = null;
+        }
     }
 
     // The external store first: the applied position, stored with the rows, then covers only what is there for certain.

@@ -24,12 +24,16 @@ internal sealed class WriteHints(IKeyedStateMachine machine)
     public RowHint Current { get; private set; }
 
     /// <summary>The hint that a command deserves if this is its row.</summary>
-    public RowHint For(ReadOnlyMemory<byte> command, byte[]? row) =>
-        machine.Accepts(command, row)
-        && (row is null ? [] : machine.ExcerptOf(row)) is var excerpt
-        && excerpt.Length <= MaxExcerptBytes
-            ? RowHint.Of(row, excerpt)
-            : default;
+    public RowHint For(ReadOnlyMemory<byte> command, byte[]? row)
+    {
+        if (!machine.Accepts(command, row))
+        {
+            return default;
+        }
+
+        var excerpt = row is null ? [] : machine.ExcerptOf(row);
+        return excerpt.Length <= MaxExcerptBytes ? RowHint.Of(row, excerpt) : default;
+    }
 
     /// <summary>Whether a command with this hint will do without its row.</summary>
     public bool SavesRead(RowHint hint, long index, int offset) =>

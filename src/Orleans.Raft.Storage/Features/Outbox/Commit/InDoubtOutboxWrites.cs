@@ -40,8 +40,10 @@ internal sealed class InDoubtOutboxWrites
     {
         for (var i = 0; i < _writes.Count; i++)
         {
-            _writes[i] =
-                _writes[i].Events > place ? _writes[i] with { Events = InDoubtOutboxWrite.Abandoned } : _writes[i];
+            if (_writes[i].Events > place)
+            {
+                _writes[i] = _writes[i] with { Events = InDoubtOutboxWrite.Abandoned };
+            }
         }
     }
 

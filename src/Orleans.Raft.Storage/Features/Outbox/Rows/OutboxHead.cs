@@ -78,7 +78,11 @@ internal readonly record struct OutboxHead(
     public byte[] Encode()
     {
         ReadOnlySpan<long> values = [First, Next, Events, Bytes, Term, unchecked((long)Run), Excess];
-        values = Excess == 0 ? values[..^1] : values;
+        if (Excess == 0)
+        {
+            values = values[..^1];
+        }
+
         var writer = new ByteWriter();
         writer.UInt16(Slots.First);
         writer.UInt16(Slots.Last);

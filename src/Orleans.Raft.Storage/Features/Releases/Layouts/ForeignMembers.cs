@@ -44,7 +44,11 @@ internal sealed class ForeignMembers
         // A content is computed once, so only when all foreign values are known.
         foreach (var (value, drop, comparison) in dropped.Where(static one => one.Drop.Concerns(one.Value)))
         {
-            Comparison = _values.ContainsKey(value) ? Comparison : comparison;
+            if (!_values.ContainsKey(value))
+            {
+                Comparison = comparison;
+            }
+
             _values[value] = drop;
         }
 

@@ -65,7 +65,11 @@ internal sealed class UniqueWrites(
             : Array.TrueForAll(IndexesOf(id), one => HeldIn(known.Value, one) is not null) ? known.Value
             : command.IndexKeys;
         var answer = await SendAsync(id, command, held, searches: true, send, cancellationToken);
-        known.Value = answer.Result is GrainResult.Written ? command.IndexKeys : known.Value;
+        if (answer.Result is GrainResult.Written)
+        {
+            known.Value = command.IndexKeys;
+        }
+
         return answer;
     }
 

@@ -112,8 +112,12 @@ internal sealed class UniqueCheck(IndexRows indexes) : IWriteCheck, IWriteEffect
             place++;
         }
 
-        return hasNew && UniqueRows.FenceOf(write.Rows, index, write.Command.Slot) is var fence && stamp <= fence
-            ? new(GrainResult.Unreserved, (ulong)fence)
-            : null;
+        if (!hasNew)
+        {
+            return null;
+        }
+
+        var fence = UniqueRows.FenceOf(write.Rows, index, write.Command.Slot);
+        return stamp <= fence ? new(GrainResult.Unreserved, (ulong)fence) : null;
     }
 }

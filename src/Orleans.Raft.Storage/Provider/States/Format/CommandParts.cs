@@ -40,7 +40,10 @@ internal static class CommandParts
         {
             var number = reader.Byte();
             var content = reader.Bytes(reader.UInt16());
-            found = number == Base ? PatchBasePart.TryDecode(content) : found;
+            if (number == Base)
+            {
+                found = PatchBasePart.TryDecode(content);
+            }
         }
 
         return found;

@@ -45,13 +45,26 @@ internal readonly record struct GrainRecord(
     public bool IsComplete => Exists && GrainCommand.ChecksumOf(Payload.Span) == Checksum;
 
     /// <summary>Describes what is wrong with the payload; null if it matches the checksum.</summary>
-    public string? Damage =>
-        GrainCommand.ChecksumOf(Payload.Span) is var found && found == Checksum ? null
-        : Payload.IsEmpty
-            ? "its payload is in the storage that BackingStorageName named when it was written."
-                + " Set it again; nothing is lost"
-        : $"checksum {Checksum:x16} expected, {found:x16} found. The answering replica's copy, or what carried it here, "
-            + $"is damaged";
+    public string? Damage
+    {
+        get
+        {
+            var found = GrainCommand.ChecksumOf(Payload.Span);
+            if (found == Checksum)
+            {
+                return null;
+            }
+
+            if (Payload.IsEmpty)
+            {
+                return "its payload is in the storage that BackingStorageName named when it was written."
+                    + " Set it again; nothing is lost";
+            }
+
+            return $"checksum {Checksum:x16} expected, {found:x16} found. The answering replica's copy, or what carried it here, "
+                + "is damaged";
+        }
+    }
 
     private (SerializerId Serializer, int Length, ulong Checksum)? Trailer =>
         Operation.Serializer.IsPacked ? Envelope.TrailerOf(Payload) : null;

@@ -59,12 +59,18 @@ internal sealed class GrainStateMachine(StateHandler states, Dictionary<byte, IM
 
     /// <inheritdoc/>
     /// <remarks>A command that gives up a base must read the record to know that.</remarks>
-    public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) =>
-        (row is null ? null : RecordRow.TryDecode(row)) is var stored
-        && (row is null || stored is not null)
-        && GrainCommand.ConditionOf(WriteIn(command)) is var (_, expectation, part)
-        && expectation.Holds(stored)
-        && (part?.Fits(stored) ?? stored is not { BaseBytes: > 0 });
+    public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row)
+    {
+        var stored = row is null ? null : RecordRow.TryDecode(row);
+        if (row is not null && stored is null)
+        {
+            return false;
+        }
+
+        return GrainCommand.ConditionOf(WriteIn(command)) is var (_, expectation, part)
+            && expectation.Holds(stored)
+            && (part?.Fits(stored) ?? stored is not { BaseBytes: > 0 });
+    }
 
     /// <inheritdoc/>
     /// <remarks>The index keys say which entries of indexes the command must delete.</remarks>

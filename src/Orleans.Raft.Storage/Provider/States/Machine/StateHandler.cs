@@ -52,15 +52,19 @@ internal sealed class StateHandler(
     }
 
     // A view is needed only if a write has replaced the base since the record was read.
-    private GrainAnswer WithBase(GenerationRows rows, GrainQuery query, GrainAnswer answer) =>
-        BaseRow.Join(answer.Record!.Value, query.Key.Span, rows.Get) is var joined
-        && joined.BaseBytes > 0
-        && rows.IsLive
-            ? rows.AtOneMoment(now => Get(now, query))
-            : answer with
-            {
-                Record = joined,
-            };
+    private GrainAnswer WithBase(GenerationRows rows, GrainQuery query, GrainAnswer answer)
+    {
+        var joined = BaseRow.Join(answer.Record!.Value, query.Key.Span, rows.Get);
+        if (joined.BaseBytes > 0 && rows.IsLive)
+        {
+            return rows.AtOneMoment(now => Get(now, query));
+        }
+
+        return answer with
+        {
+            Record = joined,
+        };
+    }
 
     private GrainAnswer Find(GenerationRows rows, in GrainQuery query)
     {

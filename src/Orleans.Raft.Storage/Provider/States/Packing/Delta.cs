@@ -96,12 +96,16 @@ internal static class Delta
         {
             var start = Math.Max(at, last.End);
             Improve(ref best, source, target, start, last.Shift);
-            if (table[HashOf(target[at..]) & (table.Length - 1)] is var found and >= 0)
+            var found = table[HashOf(target[at..]) & (table.Length - 1)];
+            if (found >= 0)
             {
                 Improve(ref best, source, target, start, found - at);
             }
 
-            end = best.End > 0 ? Math.Min(end, at + Block) : end;
+            if (best.End > 0)
+            {
+                end = Math.Min(end, at + Block);
+            }
         }
 
         if (best.End == 0)
@@ -134,7 +138,10 @@ internal static class Delta
         if (needed < target.Length && needed + shift < source.Length && source[needed + shift] == target[needed])
         {
             var end = start + target[start..].CommonPrefixLength(source[(start + shift)..]);
-            best = end > needed ? new(start, end, shift) : best;
+            if (end > needed)
+            {
+                best = new(start, end, shift);
+            }
         }
     }
 
