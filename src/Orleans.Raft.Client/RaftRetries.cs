@@ -12,12 +12,12 @@ public static class RaftRetries
     /// <summary>
     /// Whether the same call may succeed after a pause. That is so after a timeout, a lost silo, an unavailable or busy
     /// group, a conflict, an incomplete index, a lost lock and an unknown outcome. It is not so after a final refusal,
-    /// such as a duplicate value or the application's own exception, or after the caller's own cancellation. An aborted
-    /// transaction is judged by its cause.
+    /// such as a duplicate value or the application's own exception. An aborted transaction is judged by its cause.
     /// </summary>
     /// <remarks>
     /// The failed attempt may have been applied. Repeat only a call that is harmless twice, or that has an id for
-    /// <see cref="RecentCalls"/>.
+    /// <see cref="RecentCalls"/>. A cancelled call counts as worth repeating, because Orleans cancels calls itself when a
+    /// silo is lost. End the attempts when your own token is cancelled, as Polly does.
     /// </remarks>
     /// <param name="exception">What the call has thrown. Null gives false.</param>
     public static bool IsWorthRepeating(this Exception? exception) =>
@@ -30,8 +30,8 @@ public static class RaftRetries
             // An id that RecentCalls has forgotten never comes back.
             OutcomeUnknownException => exception.InnerException is not ArgumentOutOfRangeException,
 
-            // Orleans also cancels the calls that it can't place in time.
-            OperationCanceledException canceled => !canceled.CancellationToken.IsCancellationRequested,
+            // Its token does not tell who has cancelled it: Orleans' directory cancels its look-ups on a lost silo.
+            OperationCanceledException => true,
             AggregateException all => all.InnerExceptions.Count > 0 && all.InnerExceptions.All(IsWorthRepeating),
             OrleansException when exception.GetType().Namespace is Transactions => IsPassingInTransaction(exception),
             OrleansException => exception.InnerException is not SerializerException,

@@ -74,6 +74,7 @@ public sealed class RetryTests(SharedCluster shared)
             new RaftIndexNotReadyException(""),
             new OutcomeUnknownException(""),
             new OperationCanceledException(),
+            new OperationCanceledException(new CancellationToken(canceled: true)),
             new OrleansCascadingAbortException("id"),
             new OrleansTransactionTransientFailureException("id", ""),
             new OrleansTransactionInDoubtException("id"),
@@ -84,7 +85,6 @@ public sealed class RetryTests(SharedCluster shared)
         [
             new InvalidOperationException("The application refuses it.", new TimeoutException()),
             new RaftDuplicateValueException("", "email"),
-            new OperationCanceledException(new CancellationToken(canceled: true)),
             new OrleansReadOnlyViolatedException("id"),
             new OrleansTransactionsDisabledException(),
             new AggregateException(new TimeoutException(), new FormatException()),
