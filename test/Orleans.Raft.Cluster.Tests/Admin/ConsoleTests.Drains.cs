@@ -61,23 +61,12 @@ public sealed partial class ConsoleTests
     }
 
     // Until then, a leader still counts on the silo, and lets another replica go.
-    private static async Task UntilLeadersMissAsync(AdminScene scene, string silo)
-    {
-        var raft = scene.Silos[0].GetRequiredService<LocalRaft>().Opened;
-        foreach (var placement in CatalogGroups.Placements(raft.Catalog.Current!))
-        {
-            var missed = placement.StayingOn(silo)!.Replica.Value;
-            var others = placement.Replicas.Select(static one => one.Silo).Except([silo]);
-            await Until.AsyncTrue(
-                () => raft.Peers.ReportAsync(others, placement.Group),
-                reports =>
-                    reports
-                        .SelectMany(static report => report.Replicas)
-                        .SelectMany(static replica => replica.Peers)
-                        .Any(peer => peer.Replica == missed && !peer.IsActive)
-            );
-        }
-    }
+    private static Task UntilLeadersMissAsync(AdminScene scene, string silo) =>
+        Until.TrueAsync(() =>
+            scene.Silos.Running.All(one =>
+                !scene.Silos[one].GetRequiredService<LocalRaft>().Opened.Channels.IsAlive(silo)
+            )
+        );
 
     // As a drain is stored that begins just before another silo goes down.
     private static async Task StoreDrainAsync(AdminScene scene, string silo)

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Raft.Cluster.Tests.Advice;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Tool;
 using Xunit;
 
@@ -28,6 +29,13 @@ public sealed class DrainAndPauseTests
             static run => run.Code == 1 && run.Errors.Contains("--accept-loss 3", StringComparison.Ordinal)
         );
         await person.ExpectAsync("silo drain s3 --accept-loss 2", 1, "Nothing was changed");
+
+        // The silo refuses that itself, for callers other than the tool.
+        var requests = scene.Silos[0].GetRequiredService<LocalRaft>().Opened.Requests;
+        var refusal = await Assert.ThrowsAsync<RaftException>(() =>
+            requests.DrainAsync("s3", acceptedLoss: 2, default)
+        );
+        Assert.Contains("--accept-loss 3", refusal.Message, StringComparison.Ordinal);
         await person.BecomeHealthyAsync();
 
         await person.ExpectAsync("silo drain s3 --accept-loss 3", 0, "s3 holds no replicas");

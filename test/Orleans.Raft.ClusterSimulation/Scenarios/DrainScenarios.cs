@@ -31,16 +31,8 @@ internal static class DrainScenarios
         await silos.StopAsync(0);
         await world.WaitAsync(Seconds(5));
 
-        // As a drain is stored that begins just before s1 goes down.
-        var moves = CatalogGroups
-            .All(silos.Cluster.Catalog!)
-            .Select(static group => new CatalogStep.Move(new PlacementChange(group, [], ["s2"])));
-        var drain = new CatalogChange(
-            null,
-            [.. moves, new CatalogStep.Retire("s2"), new CatalogStep.AwaitRemoval("s2")]
-        );
+        await StoreDrainAsync(silos, "s2");
         var third = silos[2].Local.Opened;
-        Assert.True(await silos[2].Process.CallAsync(() => third.Control.ProposeAsync(drain, default)));
         await world.WaitAsync(Seconds(10));
         await silos.InAsync(2, _ => Assert.Equal("s1 is down", third.Requests.WhyNotLeaving("s2")));
 
@@ -50,6 +42,22 @@ internal static class DrainScenarios
         Assert.Equal(before, ReplicasOf(silos));
         Assert.Contains("s2", Holders.Of(silos.Cluster.Catalog!));
         Assert.Equal("v", await GetAsync(silos.Group(1), "k"));
+    }
+
+    [Scenario(Seeds = 2)]
+    public static async Task A_group_that_a_drain_wakes_does_not_count_on_a_silo_that_is_down(World world)
+    {
+        using var silos = await StartAsync(world, count: 3);
+        await silos.StopAsync(0);
+        await world.WaitAsync(Seconds(60));
+        await StoreDrainAsync(silos, "s2");
+        await world.WaitAsync(Seconds(20));
+        for (var index = 0; index < 4; index++)
+        {
+            await SetAsync(silos.Group(2, index), "k", "w");
+        }
+
+        Assert.All(CatalogGroups.Placements(silos.Cluster.Catalog!), static one => Assert.True(one.IsOn("s2")));
     }
 
     [Scenario(Seeds = 2)]
@@ -82,6 +90,19 @@ internal static class DrainScenarios
         await silos.StartAsync([.. Enumerable.Range(3, count - 3)]);
         await silos.UntilAsync(() => Holders.Of(silos.Cluster.Catalog!).Count() == count);
         return silos;
+    }
+
+    // As a drain is stored that begins just before another silo goes down.
+    private static async Task StoreDrainAsync(Scene silos, string name)
+    {
+        var moves = CatalogGroups
+            .All(silos.Cluster.Catalog!)
+            .Select(group => new CatalogStep.Move(new PlacementChange(group, [], [name])));
+        CatalogStep[] steps = [.. moves, new CatalogStep.Retire(name), new CatalogStep.AwaitRemoval(name)];
+        var control = silos[2].Local.Opened.Control;
+        Assert.True(
+            await silos[2].Process.CallAsync(() => control.ProposeAsync(new CatalogChange(null, [.. steps]), default))
+        );
     }
 
     private static Task<int> DrainAsync(Scene silos, string name) =>

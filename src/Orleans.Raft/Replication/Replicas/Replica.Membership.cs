@@ -158,9 +158,22 @@ internal sealed partial class Replica
         _lastBeforeConfiguration = Node.LastIndex;
     }
 
+    // A leader that wakes counts all its peers as active for an election timeout, also those whose silos are silent.
+    private RaftStatus StatusForPlan()
+    {
+        var status = Node.Status();
+        return status with { Peers = [.. status.Peers.Select(Corrected)] };
+
+        PeerStatus Corrected(PeerStatus peer)
+        {
+            var isSilent = peer.Id != Id && _context.Peers.TryFind(peer.Id, out var known) && !Silo.IsAlive(known.Silo);
+            return isSilent ? peer with { IsRecentlyActive = false } : peer;
+        }
+    }
+
     private MembershipStep Approach(GroupPlacement placement, ImmutableArray<ReplicaId> partial)
     {
-        var step = MembershipPlanner.Next(Node.Status(), placement, partial);
+        var step = MembershipPlanner.Next(StatusForPlan(), placement, partial);
 
         // A replica whose apply is blocked may be waiting for the removed replicas to be dropped, so its commit index
         // counts.
