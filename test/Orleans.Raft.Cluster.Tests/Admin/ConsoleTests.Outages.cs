@@ -56,6 +56,11 @@ public sealed partial class ConsoleTests
         await OpenAsync(browser, "groups?id=orleans-streams-events/0", "Verify…");
         Assert.DoesNotContain("Split…", await browser.TextAsync("main"), StringComparison.Ordinal);
 
+        await OpenAsync(browser, "silos?name=s3", "Safety");
+        await PressAsync(browser, "Remove s3…");
+        await WaitAsync(browser, "dialog[open]", "no spare runs that could take its vote");
+        Assert.Equal(0, await CountAsync(browser, "dialog input, dialog button.danger"));
+
         await browser.OpenAsync(new Uri(url));
         await PressAsync(browser, "Crash s3");
         await WaitAsync(browser, "#meaning", "are a majority");
