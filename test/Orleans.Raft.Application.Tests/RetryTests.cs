@@ -16,6 +16,9 @@ public sealed class RetryTests(ITestOutputHelper output)
     public void The_page_shows_the_code_that_is_tested(string file)
     {
         var code = File.ReadAllText($"{Programs.Repository}/test/RigApplication/Retries/{file}.cs");
+
+        // The page's grains use the default provider, and the tests' silos name theirs.
+        code = code.Replace(", \"raft\")]", ")]", StringComparison.Ordinal);
         Assert.Contains(
             code[code.IndexOf("public", StringComparison.Ordinal)..],
             File.ReadAllText($"{Programs.Repository}/docs/guarantees.md"),
