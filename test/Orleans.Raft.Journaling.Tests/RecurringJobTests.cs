@@ -10,6 +10,9 @@ public sealed class RecurringJobTests
     public void The_page_shows_the_code_that_is_tested()
     {
         var code = File.ReadAllText($"{Programs.Repository}/test/Orleans.Raft.Journaling.Tests/SubscriptionGrain.cs");
+
+        // The page's grains use the default provider, and the tests' silos name theirs.
+        code = code.Replace(", \"raft\")]", ")]", StringComparison.Ordinal);
         Assert.Contains(
             code[code.IndexOf("public", StringComparison.Ordinal)..],
             File.ReadAllText($"{Programs.Repository}/docs/journals.md"),
