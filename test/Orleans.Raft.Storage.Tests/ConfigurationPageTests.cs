@@ -43,7 +43,7 @@ public sealed class ConfigurationPageTests
     [MemberData(nameof(Options))]
     public void The_editor_hides_the_expert_options_and_no_other(object options)
     {
-        var expert = ExpertRowsOf(options).Select(NameOf);
+        var expert = SharedRowsOf("Expert options", options).Select(NameOf);
         var hidden = PropertiesOf(options)
             .Where(property =>
                 property.GetCustomAttribute<EditorBrowsableAttribute>()?.State is EditorBrowsableState.Never
@@ -58,11 +58,13 @@ public sealed class ConfigurationPageTests
             .TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal));
 
     private static IEnumerable<string[]> RowsOf(object options) =>
-        Rows(Section(options.GetType().Name)).Concat(ExpertRowsOf(options));
+        Rows(Section(options.GetType().Name))
+            .Concat(SharedRowsOf("Tuning options", options))
+            .Concat(SharedRowsOf("Expert options", options));
 
-    // The expert options of all classes share a section, so each is written with its class.
-    private static IEnumerable<string[]> ExpertRowsOf(object options) =>
-        Rows(Section("Expert options"))
+    // The closing sections have options of all classes, so each is written with its class.
+    private static IEnumerable<string[]> SharedRowsOf(string title, object options) =>
+        Rows(Section(title))
             .Where(cells => cells[1].StartsWith($"`{options.GetType().Name}.", StringComparison.Ordinal));
 
     private static string NameOf(string[] cells) => cells[1].Trim('`').Split('.')[^1];
