@@ -44,6 +44,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "Orleans.Raft.Hosting",
             $"Core Abstractions Wire Replication Cluster Google.Protobuf {Hosts}"
         ),
+        new("Records", "Orleans.Raft/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
         new(
             "Client",
             "Orleans.Raft.Client",
@@ -63,7 +64,6 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"Abstractions Cluster Hosting Engine {Hosts}"
         ),
         new("Metadata", "Orleans.Raft.Rows/Metadata", $"{Storage}.Metadata", OnHosting),
-        new("Records", "Orleans.Raft.Rows/Records", $"{Storage}.Records", $"Abstractions {Hosts}"),
         new("Internals", $"{Storage}/Internals", "Orleans.Raft", $"Abstractions Hosting Records {Hosts}"),
         new("Rows", "Orleans.Raft.Rows", $"{Storage}.Rows", $"{OnHosting} Metadata Records"),
         new("Backup", "Orleans.Raft.Rows/Backup", $"{Storage}.Backup", $"{OnHosting} Metadata Records Engine Rows"),
