@@ -116,20 +116,19 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
     [Fact]
     public async Task An_index_is_refused_where_no_state_is_stored_or_its_class_is_not_named()
     {
-        Refuse<LogTally>("state", "is event-sourced, so its state is named");
-        Refuse<DurableTally>("state", "is in a journal");
+        await RefuseClassAsync<LogTally>("state", "is event-sourced, so its state is named");
+        await RefuseClassAsync<DurableTally>("state", "is in a journal");
         var untyped = RaftIndex.For<Tally>(GrainType.Create("view"), NameOf("view")).On("view", static _ => 1);
         await RefuseAsync("RaftIndex.For<ViewTally, Tally>", () => StartAsync(options => options.Indexes.Add(untyped)));
         await RefuseAsync("only the events are stored", () =>
             StartAsync(static options => options.Indexes.Add(ExpiryOf("log")))
         );
 
-        static void Refuse<TGrain>(string state, string words)
+        Task RefuseClassAsync<TGrain>(string state, string words)
             where TGrain : IAddressable =>
-            Assert.Contains(
-                words,
-                Assert.Throws<ArgumentException>(() => RaftIndex.For<TGrain, Tally>(state)).Message,
-                StringComparison.Ordinal
+            RefuseAsync(words, () =>
+                Test.Services.GetRequiredKeyedService<IRaftIndexManagement>(Provider)
+                    .PreviewAsync(RaftIndex.For<TGrain, Tally>(state).On("any", static _ => 1))
             );
     }
 

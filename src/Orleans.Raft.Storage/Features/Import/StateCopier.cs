@@ -246,7 +246,7 @@ internal sealed partial class StateCopier(
     // is returned, because the grain may get that state from IPersistentStateFactory.
     private string? CheckName(GrainType type, string stateName)
     {
-        var names = classOf(type) is { } grainClass ? IndexedState.NamesOf(grainClass).ToList() : [];
+        var names = classOf(type) is { } grainClass ? IndexedClasses.NamesOf(grainClass).ToList() : [];
         if (names.Count == 0 || names.Contains(stateName))
         {
             return null;

@@ -95,9 +95,6 @@ public sealed class DeclarationTests
         AssertRefused("second index", () => byDue.Unique().Include("day", post => post.Due.Day));
         AssertRefused("second index", () => byDue.Include("day", post => post.Due.Day).Unique());
         AssertRefused("span", () => Posts.ExpireAfter(TimeSpan.Zero));
-        AssertRefused("interface", () => RaftIndex.For<IGrainWithStringKey, Post>("post"));
-        AssertRefused("The class has 'post'", () => RaftIndex.For<PostGrain, Post>("posts"));
-        AssertRefused("has the type Post, not String", () => RaftIndex.For<PostGrain, string>("post"));
     }
 
     [Fact]
@@ -120,6 +117,12 @@ public sealed class DeclarationTests
             ProblemOf(RaftIndex.For<PostGrain, Post>("post").ExpireAfter(day)),
             StringComparison.Ordinal
         );
+        AssertMisfit("or an interface", RaftIndex.For<IGrainWithStringKey, Post>("post").ExpireAfter(day));
+        AssertMisfit("The class has 'post'", RaftIndex.For<PostGrain, Post>("posts").ExpireAfter(day));
+        AssertMisfit("has the type Post, not String", RaftIndex.For<PostGrain, string>("post").ExpireAfter(day));
+
+        static void AssertMisfit(string words, RaftIndex index) =>
+            Assert.Contains(words, ProblemOf(index), StringComparison.Ordinal);
 
         static string? ProblemOf(params RaftIndex[] all) =>
             new DeclaredIndexes("raft", all.Select(Declare)).FindProblem();

@@ -32,6 +32,9 @@ internal sealed class DeclaredIndex(RaftIndex declaration, GrainType grainType)
 
     public RaftIndex Declaration => declaration;
 
+    /// <summary>Its states, with the grain's class where the declaration names an interface.</summary>
+    public IndexedState Target { get; init; } = declaration.Target;
+
     /// <summary>The class in which Orleans stores the state; null if it is stored as it is.</summary>
     public StoredClass? Wrapper { get; init; }
 

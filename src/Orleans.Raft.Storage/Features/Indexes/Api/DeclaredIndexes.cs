@@ -24,25 +24,7 @@ internal sealed class DeclaredIndexes
     public ImmutableArray<DeclaredIndex> All { get; }
 
     public static DeclaredIndexes Create(string provider, IEnumerable<RaftIndex> indexes, IServiceProvider services) =>
-        new(
-            provider,
-            indexes
-                .Distinct()
-                .Select(index => new DeclaredIndex(
-                    index,
-                    index.Target.GrainClass is { } grainClass ? TypeOf(grainClass, services) : index.Target.GrainType
-                )
-                {
-                    Wrapper = StoredClass.Of(
-                        DeclaredStates.StoredClassOf(
-                            index.Target.GrainClass,
-                            index.Target.StateName,
-                            provider,
-                            services
-                        )
-                    ),
-                })
-        );
+        new(provider, indexes.Distinct().Select(index => Declare(provider, index, services)));
 
     /// <summary>Finds a silo's class of a grain type. Null outside a silo.</summary>
     public static Func<string, Type?>? ClassesOf(IServiceProvider services) =>
@@ -94,7 +76,7 @@ internal sealed class DeclaredIndexes
 
         foreach (var index in All)
         {
-            var target = index.Declaration.Target;
+            var target = index.Target;
             var siblings = Of(index.GrainType, index.StateName);
             var names = siblings.DistinctBy(static other => other.Name).Count();
             if (names > IndexLimits.MaxIndexes)
@@ -107,55 +89,25 @@ internal sealed class DeclaredIndexes
                 return $"{target} has more than one expiry";
             }
 
-            if (target.Kind is StateKind.EventSourced && index is { Wrapper: null, CountsFromLastWrite: false })
+            if (IndexedClasses.FindMismatch(target, classOf) is { } mismatch)
+            {
+                return $"index {index} does not fit its grain. {mismatch}";
+            }
+
+            var isEventSourced = IndexedClasses.KindOf(target) is StateKind.EventSourced;
+            if (isEventSourced && index is { Wrapper: null, CountsFromLastWrite: false })
             {
                 return $"index {index} is on {target}, of which only the events are stored. Use the log-consistency "
                     + "provider StateStorage for a new class, or remove the declaration";
             }
 
-            if (target.GrainClass is null && classOf is not null)
-            {
-                var grainClass = classOf($"{index.GrainType}");
-                if (
-                    (
-                        grainClass is null ? FindMisspelling(index.GrainType, classOf) : target.FindMismatch(grainClass)
-                    ) is
-                    { } mismatch
-                )
-                {
-                    return $"index {index} does not fit its grain. {mismatch}";
-                }
-
-                target = target with { GrainClass = grainClass };
-            }
-
-            if (target.ProviderName is { } provider && provider != _provider)
+            if (IndexedClasses.ProviderOf(target, classOf) is { } provider && provider != _provider)
             {
                 return $"index {index} is on {target}, which is kept in the provider '{provider}'. Add the index there";
             }
         }
 
         return null;
-    }
-
-    // Other silos may have classes that this one lacks. But the name of a class or an interface is a mistake.
-    private static string? FindMisspelling(GrainType type, Func<string, Type?> classOf)
-    {
-        var name = $"{type}".Split('.')[^1];
-        if (name is not [>= 'A' and <= 'Z', ..] && !name.EndsWith("grain", StringComparison.Ordinal))
-        {
-            // Such as "billing.order", from the attribute of a class that only other silos have.
-            return null;
-        }
-
-        name = (name is ['I', >= 'A' and <= 'Z', ..] ? name[1..] : name).ToLowerInvariant();
-        name =
-            name.Length > "grain".Length && name.EndsWith("grain", StringComparison.Ordinal)
-                ? name[..^"grain".Length]
-                : name;
-        return name.Length > 0 && classOf(name) is { } meant
-            ? $"No class has the grain type '{type}'. That of {meant.Name} is '{name}'"
-            : null;
     }
 
     // A generic class has one grain type for each set of type arguments.
@@ -172,5 +124,12 @@ internal sealed class DeclaredIndexes
         return GenericGrainType.TryParse(open, out var generic)
             ? generic.Construct(converter, grainClass.GenericTypeArguments).GrainType
             : open;
+    }
+
+    private static DeclaredIndex Declare(string provider, RaftIndex index, IServiceProvider services)
+    {
+        var target = IndexedClasses.Resolve(index.Target, services);
+        var stored = DeclaredStates.StoredClassOf(target.GrainClass, target.StateName, provider, services);
+        return new(index, target.GrainType) { Target = target, Wrapper = StoredClass.Of(stored) };
     }
 }

@@ -65,19 +65,22 @@ public abstract class RaftIndex
     /// <summary>Whether each transactional state that has a prepared value has an entry in it.</summary>
     internal virtual bool ListsOpenTransactions => false;
 
-    /// <summary>Begins a declaration for one state of a grain class.</summary>
-    /// <typeparam name="TGrain">The grain's class, not its interface. Classes that derive from it are not
-    /// included.</typeparam>
+    /// <summary>
+    /// Begins a declaration for one state of a grain. A silo does not start with a declaration whose grain has no such
+    /// state.
+    /// </summary>
+    /// <typeparam name="TGrain">The grain's class, or an interface that exactly one class of each silo implements.
+    /// Classes that derive from that class are not included.</typeparam>
     /// <typeparam name="TState">The type of the state, as the grain declares it.</typeparam>
     /// <param name="stateName">The name of the state, as in the grain's <c>[PersistentState]</c>. The state of a
     /// <see cref="Grain{TGrainState}"/> is named <c>state</c>, and that of an event-sourced grain has the full name of
     /// its class.</param>
-    /// <exception cref="ArgumentException">The class is abstract or an interface, or it has no such state.</exception>
+    /// <exception cref="ArgumentException">The name is empty.</exception>
     public static RaftIndexBuilder<TState> For<TGrain, TState>(string stateName)
         where TGrain : IAddressable
     {
         ArgumentException.ThrowIfNullOrEmpty(stateName);
-        return new(IndexedState.OfClass(typeof(TGrain), stateName, typeof(TState)));
+        return new(new IndexedState(typeof(TGrain), default, stateName, typeof(TState)));
     }
 
     /// <summary>
