@@ -48,8 +48,8 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
         new(
             "Client",
             "Orleans.Raft.Client",
-            $"{Storage}.Clustering",
-            $"Core Abstractions Wire Hosting.Api Google.Protobuf {Hosts}"
+            $"{Storage}.Clustering {Storage}.Indexes",
+            $"Core Abstractions Wire Hosting.Api Records Google.Protobuf {Hosts}"
         ),
         new(
             "Engine",

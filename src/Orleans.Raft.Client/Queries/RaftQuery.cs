@@ -20,13 +20,13 @@ public sealed class RaftQuery<TState>
 {
     private const int StreamPageSize = 256;
 
-    private readonly IIndexReader _reader;
+    private readonly IIndexQueries _reader;
     private readonly RaftIndex<TState> _index;
     private readonly IndexKeyFilter _filter;
     private readonly IndexQuery _query;
     private readonly long _skipped;
 
-    internal RaftQuery(IIndexReader reader, RaftIndex<TState> index)
+    internal RaftQuery(IIndexQueries reader, RaftIndex<TState> index)
         : this(
             reader,
             index,
@@ -36,7 +36,7 @@ public sealed class RaftQuery<TState>
         ) { }
 
     private RaftQuery(
-        IIndexReader reader,
+        IIndexQueries reader,
         RaftIndex<TState> index,
         IndexKeyFilter filter,
         IndexQuery query,

@@ -5,7 +5,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// The declaration of an index or of an expiry. Begin one with <see cref="For{TGrain, TState}"/>, and add it to
-/// <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>. Declarations are immutable: each method returns a new
+/// <c>RaftGrainStorageOptions.Indexes</c>. Declarations are immutable: each method returns a new
 /// one.
 /// </summary>
 /// <example>

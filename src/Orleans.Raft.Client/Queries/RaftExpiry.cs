@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.Indexes;
 namespace Orleans.Raft;
 
 /// <summary>
-/// The declaration that states expire. Add it to <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>. It is
+/// The declaration that states expire. Add it to <c>RaftGrainStorageOptions.Indexes</c>. It is
 /// kept as an index on a time, under the name <c>expiry:GRAINTYPE:STATENAME</c>.
 /// </summary>
 public sealed class RaftExpiry : RaftIndex

@@ -12,8 +12,17 @@ internal readonly record struct IndexKeyRange(ReadOnlyMemory<byte> From, ReadOnl
     public bool IsEmpty => From.Span.SequenceCompareTo(To.Span) >= 0;
 
     /// <summary>The index keys that begin with some bytes.</summary>
-    public static IndexKeyRange OfPrefix(byte[] prefix) =>
-        prefix.Length == 0 ? All : new(prefix, Rows.KeyRange.OfPrefix(prefix).To);
+    public static IndexKeyRange OfPrefix(byte[] prefix)
+    {
+        if (prefix.Length == 0)
+        {
+            return All;
+        }
+
+        var to = prefix.AsSpan().TrimEnd(byte.MaxValue).ToArray();
+        to[^1]++;
+        return new(prefix, to);
+    }
 
     public bool Contains(ReadOnlySpan<byte> indexKey) =>
         indexKey.SequenceCompareTo(From.Span) >= 0 && indexKey.SequenceCompareTo(To.Span) < 0;

@@ -1,5 +1,3 @@
-using Orleans.Raft.Storage.States;
-
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>The limits of indexes. They keep the index keys of one write within the parts of one command.</summary>
@@ -21,7 +19,7 @@ internal static class IndexLimits
     public const int PlainIndexKeyBytes = 512;
 
     /// <summary>
-    /// No index key is longer, so the <see cref="MaxEntries"/> index keys of an index fit one <see cref="IndexKeyList"/>.
+    /// No index key is longer, so the <see cref="MaxEntries"/> index keys of an index fit one <c>IndexKeyList</c>.
     /// </summary>
     public const int MaxIndexKeyBytes = 1000;
 

@@ -6,8 +6,8 @@ using Orleans.Raft.Storage.Indexes;
 namespace Orleans.Raft;
 
 /// <summary>
-/// The declaration of an index. Add it to <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>, and pass it to
-/// <see cref="IRaftStorageCatalog.Query{TState}"/>. Entries are sorted by their columns, and then by the grain's key.
+/// The declaration of an index. Add it to <c>RaftGrainStorageOptions.Indexes</c>, and pass it to
+/// <c>IRaftStorageCatalog.Query</c>. Entries are sorted by their columns, and then by the grain's key.
 /// </summary>
 /// <typeparam name="TState">The type of the state.</typeparam>
 public sealed class RaftIndex<TState> : RaftIndex
@@ -131,8 +131,8 @@ public sealed class RaftIndex<TState> : RaftIndex
 
     /// <summary>
     /// Lets no two states have the same values in all columns, unless one of them is null. Such a write
-    /// throws <see cref="RaftDuplicateValueException"/>, and is not applied. Declare the index on all silos.
-    /// <see cref="RaftIndexStatus.IsUnique"/> says whether the states that were stored before are unique too.
+    /// throws <c>RaftDuplicateValueException</c>, and is not applied. Declare the index on all silos.
+    /// <c>RaftIndexStatus.IsUnique</c> says whether the states that were stored before are unique too.
     /// </summary>
     /// <exception cref="ArgumentException">The index includes values.</exception>
     public RaftIndex<TState> Unique() =>

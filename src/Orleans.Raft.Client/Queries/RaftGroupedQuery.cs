@@ -15,13 +15,13 @@ namespace Orleans.Raft;
 /// <typeparam name="TKey">The type of the column.</typeparam>
 public sealed class RaftGroupedQuery<TKey>
 {
-    private readonly IIndexReader _reader;
+    private readonly IIndexQueries _reader;
     private readonly IndexQuery _query;
     private readonly Aggregates _aggregates;
     private readonly RaftIndexColumn _column;
     private readonly int _place;
 
-    internal RaftGroupedQuery(IIndexReader reader, IndexQuery query, Aggregates aggregates, IndexKeyFilter filter)
+    internal RaftGroupedQuery(IIndexQueries reader, IndexQuery query, Aggregates aggregates, IndexKeyFilter filter)
     {
         _reader = reader;
         _query = query;
