@@ -5,8 +5,7 @@ namespace Orleans.Raft;
 /// <summary>Tells the failures of a grain call that may pass from those that are final.</summary>
 public static class RaftRetries
 {
-    // Their packages are not among those that a client needs.
-    private const string IndexNotReady = "Orleans.Raft.RaftIndexNotReadyException";
+    // Its package is not among those that a client needs.
     private const string Transactions = "Orleans.Transactions";
 
     /// <summary>
@@ -23,9 +22,8 @@ public static class RaftRetries
     public static bool IsWorthRepeating(this Exception? exception) =>
         exception switch
         {
-            RaftUnavailableException or RaftBusyException or TimeoutException => true,
-            RaftException => IsIndexNotReady(exception.GetType().FullName),
-            UnavailableExceptionFallbackException unknown => IsIndexNotReady(unknown.ExceptionType),
+            RaftUnavailableException or RaftBusyException or RaftIndexNotReadyException or TimeoutException => true,
+            RaftException => false,
 
             // An id that RecentCalls has forgotten never comes back.
             OutcomeUnknownException => exception.InnerException is not ArgumentOutOfRangeException,
@@ -37,9 +35,6 @@ public static class RaftRetries
             OrleansException => exception.InnerException is not SerializerException,
             _ => false,
         };
-
-    private static bool IsIndexNotReady(string? type) =>
-        type?.StartsWith(IndexNotReady, StringComparison.Ordinal) is true;
 
     private static bool IsPassingInTransaction(Exception exception)
     {

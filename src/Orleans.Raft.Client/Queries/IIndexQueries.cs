@@ -13,6 +13,10 @@ internal interface IIndexQueries
     /// <param name="cancellationToken">Ends the wait.</param>
     ValueTask<IndexHits> ReadAsync(IndexQuery query, int size, string? token, CancellationToken cancellationToken);
 
+    /// <summary>Reads the page that a program has asked for.</summary>
+    ValueTask<IndexHits> ReadPageAsync(IndexQuery query, PageRequest page, CancellationToken cancellationToken) =>
+        page.ReadAsync(this, query, cancellationToken);
+
     /// <summary>Counts the entries.</summary>
     ValueTask<long> CountAsync(IndexQuery query, CancellationToken cancellationToken);
 

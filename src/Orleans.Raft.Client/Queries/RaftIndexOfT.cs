@@ -173,7 +173,10 @@ public sealed class RaftIndex<TState> : RaftIndex
         for (var at = 0; at < values.Length; at++)
         {
             values[at] = _selectors[at]((TState)state);
-            each = Columns[at].IsCollection ? at : each;
+            if (Columns[at].IsCollection)
+            {
+                each = at;
+            }
         }
 
         if (each < 0)

@@ -258,31 +258,12 @@ public sealed class RaftQuery<TState>
         return aggregate.ResultOf(totals.Whole);
     }
 
-    private async ValueTask<IndexHits> ReadAsync(
+    private ValueTask<IndexHits> ReadAsync(
         IndexResult result,
         int size,
         string? token,
         CancellationToken cancellationToken
-    )
-    {
-        ArgumentOutOfRangeException.ThrowIfLessThan(size, 1);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(size, IndexLimits.MaxPageSize);
-        token = token is "" ? null : token;
-        for (var left = token is null ? _skipped : 0; left > 0; )
-        {
-            var most = (int)Math.Min(left, IndexLimits.MaxPageSize);
-            var ids = await _reader.ReadAsync(_query with { Result = IndexResult.Id }, most, token, cancellationToken);
-            if (ids.NextToken is null)
-            {
-                return new IndexHits([], NextToken: null);
-            }
-
-            left -= ids.Hits.Count;
-            token = ids.NextToken;
-        }
-
-        return await _reader.ReadAsync(_query with { Result = result }, size, token, cancellationToken);
-    }
+    ) => _reader.ReadPageAsync(_query with { Result = result }, new(size, token, _skipped), cancellationToken);
 
     private async IAsyncEnumerable<IndexHit> StreamAsync(
         IndexResult result,

@@ -49,8 +49,15 @@ internal sealed class IndexTotals(ColumnShape[] columns, TotalsPlan plan)
             }
 
             var bytes = reader.Skip(columns[at]);
-            key = at == plan.GroupedBy ? bytes : key;
-            value = at == plan.Value ? bytes : value;
+            if (at == plan.GroupedBy)
+            {
+                key = bytes;
+            }
+
+            if (at == plan.Value)
+            {
+                value = bytes;
+            }
         }
 
         Find(key).Add(value);
