@@ -127,7 +127,8 @@ public sealed partial class StateKindTests(StateKindTests.Shared shared)
         Task RefuseClassAsync<TGrain>(string state, string words)
             where TGrain : IAddressable =>
             RefuseAsync(words, () =>
-                Test.Services.GetRequiredKeyedService<IRaftIndexManagement>(Provider)
+                Test
+                    .Services.GetRequiredKeyedService<IRaftIndexManagement>(Provider)
                     .PreviewAsync(RaftIndex.For<TGrain, Tally>(state).On("any", static _ => 1))
             );
     }

@@ -111,7 +111,7 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{OnRows} StreamInternals States Indexes"
         ),
         new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Indexes Migration"),
-        new("Feed", $"{Storage}/Features/Feed", $"{Storage}.Feed", $"{OnRows} States Migration"),
+        new("Feed", $"{Storage}/Features/Feed", $"{Storage}.Feed", $"{OnRows} States Indexes Migration"),
         new(
             "Erasure",
             $"{Storage}/Features/Erasure",

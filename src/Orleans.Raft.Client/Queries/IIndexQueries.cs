@@ -48,6 +48,9 @@ internal readonly record struct IndexQuery(string Index, int Version, IndexKeyRa
     /// <summary>The parts of the range that match, in ascending order; null if all of it does.</summary>
     public IndexKeyRange[]? Parts { get; init; }
 
+    /// <summary>The conditions from which the range was made; null for none.</summary>
+    public IndexCondition[]? Conditions { get; init; }
+
     /// <inheritdoc cref="IndexKeyFilter.Check"/>
     public Func<object?[], bool>? Check { get; init; }
 
@@ -77,6 +80,7 @@ internal readonly record struct IndexQuery(string Index, int Version, IndexKeyRa
         {
             IndexKeys = ranges.Length == 0 ? default : new IndexKeyRange(ranges[0].From, ranges[^1].To),
             Parts = ranges.Length > 1 ? ranges : null,
+            Conditions = filter.Conditions,
             Check = filter.Check,
             OnlyValue = filter.FixesAll && ranges is [var only] ? only.From : default,
         };

@@ -1,3 +1,5 @@
+using System.Reflection;
+
 namespace Orleans.Raft.Storage.Indexes;
 
 /// <summary>The states that a declaration covers: those of one name, in the grains of one class or type.</summary>
@@ -7,5 +9,18 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <param name="StateType">What the selectors take.</param>
 internal sealed record IndexedState(Type? GrainClass, GrainType GrainType, string StateName, Type StateType)
 {
+    /// <summary>
+    /// The state's class, as two processes must agree on it. As in Orleans, a class that is renamed keeps its former
+    /// name as its alias.
+    /// </summary>
+    public string ClassSignature => $"{NameOf(StateType)} v{StateVersions.Of(StateType)}";
+
+    /// <summary>The text by which a client names these states to a silo.</summary>
+    public string Signature =>
+        $"'{StateName}' of {(GrainClass is null ? GrainType.ToString() : NameOf(GrainClass))} as {ClassSignature}";
+
     public override string ToString() => $"state '{StateName}' of {GrainClass?.Name ?? GrainType.ToString()}";
+
+    private static string NameOf(Type type) =>
+        type.GetCustomAttributes<AliasAttribute>(inherit: false).FirstOrDefault()?.Alias ?? type.ToString();
 }

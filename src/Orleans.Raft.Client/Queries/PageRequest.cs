@@ -4,7 +4,12 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <param name="Size">The largest number of results.</param>
 /// <param name="Token">The token of the previous page; null or empty for the first page.</param>
 /// <param name="Skipped">The number of results before the first page.</param>
-internal readonly record struct PageRequest(int Size, string? Token, long Skipped)
+[GenerateSerializer, Immutable, Alias("Orleans.Raft.PageRequest")]
+internal readonly record struct PageRequest(
+    [property: Id(0)] int Size,
+    [property: Id(1)] string? Token,
+    [property: Id(2)] long Skipped
+)
 {
     /// <summary>Skips results if this is the first page, and then reads the page.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The size is out of range.</exception>

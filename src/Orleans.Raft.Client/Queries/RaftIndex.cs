@@ -47,6 +47,13 @@ public abstract class RaftIndex
     /// <summary>Its columns, and then the included values. Aggregates name one by its place here.</summary>
     internal ImmutableArray<RaftIndexColumn> Values => Columns.AddRange(Included);
 
+    /// <summary>
+    /// All that a client's declaration must share with the silo's. The names of columns come from source text, and may
+    /// differ.
+    /// </summary>
+    internal string Signature =>
+        field ??= $"{Target.ClassSignature} by {string.Join(", ", Values.Select(static value => value.Signature))}";
+
     /// <summary>Whether no two states may have the same values.</summary>
     internal bool IsUnique { get; private protected init; }
 

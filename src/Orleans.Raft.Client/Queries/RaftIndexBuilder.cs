@@ -6,18 +6,18 @@ namespace Orleans.Raft;
 #pragma warning disable RS0026 // The overloads differ in their required parameters, so no call is ambiguous.
 
 /// <summary>
-/// One state of a grain type, for which indexes and an expiry can be declared. A selector must depend only on the
-/// state, and must give the same value on every silo.
+/// One state of a grain type, for which indexes and an expiry can be declared, and whose changes can be followed. A
+/// selector must depend only on the state, and must give the same value on every silo.
 /// </summary>
 /// <typeparam name="TState">The type of the state.</typeparam>
 public sealed class RaftIndexBuilder<TState>
 {
-    private readonly IndexedState _target;
-
     internal RaftIndexBuilder(IndexedState target)
     {
-        _target = target;
+        Target = target;
     }
+
+    internal IndexedState Target { get; }
 
     /// <summary>Declares an index whose first column is in ascending order.</summary>
     /// <typeparam name="TValue">A string, character, number, boolean, enum, <see cref="Guid"/>,
@@ -102,7 +102,7 @@ public sealed class RaftIndexBuilder<TState>
         ArgumentOutOfRangeException.ThrowIfLessThan(span, least);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(span, IndexLimits.MaxLifetime);
         var time = RaftIndexColumn.Of(typeof(DateTimeOffset), column, descending: false, each: false);
-        return new RaftExpiry(_target, 1, time, span, selector, record => record.GetState<TState>());
+        return new RaftExpiry(Target, 1, time, span, selector, record => record.GetState<TState>());
     }
 
     private RaftIndex<TState> Named(string name)
@@ -112,7 +112,7 @@ public sealed class RaftIndexBuilder<TState>
             name.Length is > 0 and <= IndexLimits.MaxNameLength
             && char.IsAsciiLetterOrDigit(name[0])
             && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
-            ? new RaftIndex<TState>(_target, name, 1, [], [], [])
+            ? new RaftIndex<TState>(Target, name, 1, [], [], [])
             : throw new ArgumentException(
                 $"'{name}' cannot name an index. Use 1 to {IndexLimits.MaxNameLength} ASCII letters, digits, hyphens, "
                     + "underscores and dots, and begin with a letter or digit.",

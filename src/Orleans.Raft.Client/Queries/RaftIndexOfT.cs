@@ -7,7 +7,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// The declaration of an index. Add it to <c>RaftGrainStorageOptions.Indexes</c>, and pass it to
-/// <c>IRaftStorageCatalog.Query</c>. Entries are sorted by their columns, and then by the grain's key.
+/// <see cref="IRaftStateReader.Query{TState}"/>. Entries are sorted by their columns, and then by the grain's key.
 /// </summary>
 /// <typeparam name="TState">The type of the state.</typeparam>
 public sealed class RaftIndex<TState> : RaftIndex

@@ -96,7 +96,7 @@ public sealed class RaftQuery<TState>
     public RaftQuery<TState> StartsWith(string prefix) => With(_filter.StartsWith(prefix));
 
     /// <summary>
-    /// Keeps only the results whose state meets a condition. It runs on this silo, on each state that the other
+    /// Keeps only the results whose state meets a condition. It runs in this process, on each state that the other
     /// conditions match. A page examines at most 2,000 states, so it can be short or empty although more results
     /// follow.
     /// </summary>

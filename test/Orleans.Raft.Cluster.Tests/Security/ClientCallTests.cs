@@ -76,8 +76,9 @@ public sealed class ClientCallTests
             .ProductTypes.Where(type =>
                 type.IsAssignableTo(typeof(IGrainBase)) || type.IsAssignableTo(typeof(SystemTarget))
             )
-            // Clients publish through this one.
+            // Clients publish through the first of these, and read what the options have opened through the second.
             .Where(type => type != typeof(Storage.Streams.StreamGatewayGrain))
+            .Where(type => type != typeof(Storage.Provider.QueryGatewayGrain))
             .ToArray();
         Assert.Contains(typeof(RaftEndpoint), targets);
         Assert.All(targets, type => Assert.True(type.IsAssignableTo(typeof(IIncomingGrainCallFilter)), type.Name));

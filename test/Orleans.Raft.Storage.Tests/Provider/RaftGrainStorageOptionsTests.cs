@@ -85,6 +85,16 @@ public sealed class RaftGrainStorageOptionsTests
     }
 
     [Fact]
+    public void Only_a_declared_index_and_the_state_of_a_known_class_can_be_opened_to_clients()
+    {
+        var carts = RaftIndex.For<IGrainWithGuidCompoundKey, string>("cart");
+        var index = Refused("raft", options => options.OpenToClients(carts.On("by-text", static text => text)));
+        Assert.Contains("'by-text' (version 1), which is not among Indexes", index, StringComparison.Ordinal);
+        var feed = Refused("raft", options => options.OpenFeedToClients(carts));
+        Assert.Contains("Name the grain's class, or its grain type", feed, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_move_in_either_direction_is_refused_beside_queries_expiry_or_a_backing_storage()
     {
         var carts = RaftIndex.For<string>(GrainType.Create("cart"), "cart");

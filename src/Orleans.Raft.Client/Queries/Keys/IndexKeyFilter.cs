@@ -23,6 +23,9 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
     /// <summary>The number of leading columns that are fixed.</summary>
     public int Fixed { get; private init; }
 
+    /// <summary>What has led to this filter. <see cref="With"/> repeats it in another process.</summary>
+    public IndexCondition[] Conditions { get; private init; } = [];
+
     /// <summary>Whether no column is left for a further condition.</summary>
     public bool FixesAll => Fixed == Columns.Count;
 
@@ -40,17 +43,39 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
 
     private bool HasUpper { get; init; }
 
+    public IndexKeyFilter With(IndexCondition condition) =>
+        (condition.Kind, condition.Values) switch
+        {
+            (ConditionKind.In, { Length: <= IndexLimits.MaxRanges } values) => In(values),
+            (ConditionKind.AtLeast, [{ } bound]) => Above(bound, inclusive: true),
+            (ConditionKind.GreaterThan, [{ } bound]) => Above(bound, inclusive: false),
+            (ConditionKind.AtMost, [{ } bound]) => Below(bound, inclusive: true),
+            (ConditionKind.LessThan, [{ } bound]) => Below(bound, inclusive: false),
+            (ConditionKind.StartsWith, [string prefix]) => StartsWith(prefix),
+            _ => throw new ArgumentException(
+                $"Index '{Index}': the query has a condition that this silo does not know. Upgrade the silos before "
+                    + "the clients."
+            ),
+        };
+
     public IndexKeyFilter Equal(object? value) => In([value]);
 
     public IndexKeyFilter In(IEnumerable<object?> values)
     {
         RequireOpen(!HasLower && !HasUpper);
         var branches = new SortedDictionary<byte[], object?[]>(IndexKey.Order);
+        var distinct = new List<object?>(capacity: 1);
         foreach (var value in values)
         {
+            var before = branches.Count;
             foreach (var branch in Branches)
             {
                 branches[Encode(branch, value, out _)] = [.. branch.Values, value];
+            }
+
+            if (branches.Count > before)
+            {
+                distinct.Add(value);
             }
 
             if (branches.Count > IndexLimits.MaxRanges)
@@ -65,6 +90,7 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
         return this with
         {
             Fixed = Fixed + 1,
+            Conditions = [.. Conditions, new(ConditionKind.In, [.. distinct])],
             Branches = [.. branches.Select(static one => new Branch(one.Value, IndexKeyRange.OfPrefix(one.Key)))],
         };
     }
@@ -72,13 +98,23 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
     public IndexKeyFilter Above(object value, bool inclusive)
     {
         RequireOpen(!HasLower);
-        return Bounded(value, inclusive, side: 1) with { HasLower = true };
+        var kind = inclusive ? ConditionKind.AtLeast : ConditionKind.GreaterThan;
+        return Bounded(value, inclusive, side: 1) with
+        {
+            HasLower = true,
+            Conditions = [.. Conditions, new(kind, [value])],
+        };
     }
 
     public IndexKeyFilter Below(object value, bool inclusive)
     {
         RequireOpen(!HasUpper);
-        return Bounded(value, inclusive, side: -1) with { HasUpper = true };
+        var kind = inclusive ? ConditionKind.AtMost : ConditionKind.LessThan;
+        return Bounded(value, inclusive, side: -1) with
+        {
+            HasUpper = true,
+            Conditions = [.. Conditions, new(kind, [value])],
+        };
     }
 
     public IndexKeyFilter StartsWith(string prefix)
@@ -96,7 +132,12 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
             static (_, bytes, isCut) => IndexKeyRange.OfPrefix(isCut ? bytes : bytes[..^1]),
             static (text, start) => text.AsSpan().StartsWith(start)
         );
-        return narrowed with { HasLower = true, HasUpper = true };
+        return narrowed with
+        {
+            HasLower = true,
+            HasUpper = true,
+            Conditions = [.. Conditions, new(ConditionKind.StartsWith, [prefix])],
+        };
     }
 
     // The side is 1 for the values above the bound, and -1 for those below.

@@ -49,6 +49,10 @@ public sealed class RaftIndexColumn
     /// <summary>All that tells how its values are encoded.</summary>
     internal ColumnShape Shape => new(Kind, _flags);
 
+    /// <summary>Its <see cref="Shape"/> in words, with the name of an included value.</summary>
+    internal string Signature =>
+        IsIncluded ? $"{Kind} '{Name}'" : $"{(IsCollection ? "each " : "")}{Kind}{(IsDescending ? " descending" : "")}";
+
     internal bool IsText => Kind is ColumnType.Text or ColumnType.CaselessText;
 
     /// <summary>The names of an enum's values, so that operators can type them. Index keys hold only the numbers.</summary>

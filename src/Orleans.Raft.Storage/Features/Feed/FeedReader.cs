@@ -12,9 +12,15 @@ namespace Orleans.Raft.Storage.Feed;
 /// <remarks>
 /// A cursor has a <b>part</b> for each group. A part starts the group's recording, lists its states, and then reads the
 /// states that the <see cref="FeedRows"/> name. When its group has been split, it forks. The groups know nothing of
-/// their consumers.
+/// their consumers. A reader with a <b>prefix</b> lists and reads only the records whose keys begin with it.
 /// </remarks>
-internal sealed class FeedReader(GroupRouter router, StateAccess states, TimeSpan retention, TimeProvider time)
+internal sealed class FeedReader(
+    GroupRouter router,
+    StateAccess states,
+    TimeSpan retention,
+    TimeProvider time,
+    ReadOnlyMemory<byte> prefix = default
+)
 {
     private const int ParallelParts = 8;
     private const int ParallelReads = 16;
@@ -24,6 +30,10 @@ internal sealed class FeedReader(GroupRouter router, StateAccess states, TimeSpa
     private static int PartBytes => Platform.Current.Limit(128 << 10);
 
     private static int PartKeys => Platform.Current.Limit(256);
+
+    /// <summary>The reader of one state of a grain type.</summary>
+    public FeedReader Only(GrainType type, string stateName) =>
+        new(router, states, retention, time, RecordKey.Create(new GrainId(type, default), stateName));
 
     /// <summary>The page after a cursor, or the first one.</summary>
     public async Task<RaftChangePage> ReadAsync(string? cursor, CancellationToken cancellationToken)
@@ -68,23 +78,36 @@ internal sealed class FeedReader(GroupRouter router, StateAccess states, TimeSpa
             .PartsOf(SlotMap.All)
             .Select(static one => new FeedPart { First = one.Slots.First, Last = one.Slots.Last });
 
-    private static string Print(IEnumerable<FeedPart> parts) =>
-        Base64Url.EncodeToString(new FeedCursor { Parts = { parts } }.ToByteArray());
+    private string Print(IEnumerable<FeedPart> parts) =>
+        Base64Url.EncodeToString(
+            new FeedCursor { Parts = { parts }, Prefix = ByteString.CopyFrom(prefix.Span) }.ToByteArray()
+        );
 
-    private static List<FeedPart> Parse(string cursor)
+    private List<FeedPart> Parse(string cursor)
     {
         var bytes = Base64Url.IsValid(cursor) ? Base64Url.DecodeFromChars(cursor) : [];
         byte[] tagged = [0, .. bytes];
-        var parts = PrefixedMessages.TryRead(0, FeedCursor.Parser, tagged)?.Parts.ToList() ?? [];
-        var end = parts
-            .OrderBy(static part => part.First)
+        var parsed = PrefixedMessages.TryRead(0, FeedCursor.Parser, tagged) ?? new();
+        var end = parsed
+            .Parts.OrderBy(static part => part.First)
             .Aggregate(0L, static (next, part) => part.First == next && part.Last >= next ? part.Last + 1L : -1);
-        return end == SlotMap.Count
-            ? parts
-            : throw new ArgumentException(
+        if (end != SlotMap.Count)
+        {
+            throw new ArgumentException(
                 "This is no cursor of a feed. Give that of the last page, or none.",
                 nameof(cursor)
             );
+        }
+
+        if (!parsed.Prefix.Span.SequenceEqual(prefix.Span))
+        {
+            throw new ArgumentException(
+                "This cursor belongs to the feed of other states. Keep one cursor for each feed, or begin with none.",
+                nameof(cursor)
+            );
+        }
+
+        return [.. parsed.Parts];
     }
 
     // Null if the consumer must begin again.
@@ -219,12 +242,16 @@ internal sealed class FeedReader(GroupRouter router, StateAccess states, TimeSpa
 
     private async Task<GrainPage> ListAsync(IRaftGroup group, Step step, CancellationToken cancellationToken)
     {
-        var query = GrainQuery.List(step.Part.ListedUntil.Memory, PartBytes).Encode();
+        // Whatever the cursor says, a page begins at the prefix or later, so that no other key gets into the next one.
+        var start = StateRange.Before(prefix.Span);
+        var after = step.Part.ListedUntil.Span.SequenceCompareTo(start) > 0 ? step.Part.ListedUntil.Memory : start;
+        var query = GrainQuery.List(after, PartBytes).Encode();
         var bytes = await group.ReadAsync(query, Current, cancellationToken);
         _ = SplitCodec.TryUnlabel(ref bytes, out _);
         var page = GrainPage.Decode(group.Id, bytes);
         var stored = page
-            .Records.ToAsyncEnumerable()
+            .Records.Where(item => item.Key.Span.StartsWith(prefix.Span))
+            .ToAsyncEnumerable()
             .Select((item, token) => states.Records.ToRecordAsync(group.Id, item, Current, token))
             .OfType<RaftStateRecord>();
         await foreach (var record in states.SettleAllAsync(stored, cancellationToken))
@@ -232,7 +259,8 @@ internal sealed class FeedReader(GroupRouter router, StateAccess states, TimeSpa
             step.Add(new(record.GrainId, record.StateName, record));
         }
 
-        return page;
+        var isBeyond = !page.End.Span.StartsWith(prefix.Span) && page.End.Span.SequenceCompareTo(prefix.Span) > 0;
+        return isBeyond ? page with { IsLast = true } : page;
     }
 
     // False if the page was full before the last key.
@@ -247,7 +275,11 @@ internal sealed class FeedReader(GroupRouter router, StateAccess states, TimeSpa
 
         async Task<RaftChangedState?> ReadOneAsync(ByteString key)
         {
-            if (!RecordKey.TryParse(key.Span, out var grain, out var name) || FamilyMetadata.IsMetadata(grain))
+            if (
+                !key.Span.StartsWith(prefix.Span)
+                || !RecordKey.TryParse(key.Span, out var grain, out var name)
+                || FamilyMetadata.IsMetadata(grain)
+            )
             {
                 return null;
             }
@@ -274,12 +306,15 @@ internal sealed class FeedReader(GroupRouter router, StateAccess states, TimeSpa
 
         public long Bytes { get; private set; }
 
-        /// <summary>Takes a state, or null for a record that is no grain's.</summary>
+        /// <summary>Takes a state, or null for a record that is left out.</summary>
         public void Add(RaftChangedState? change)
         {
             Taken++;
             Bytes += ChangeBytes + (change?.Record?.Payload.Length ?? 0);
-            Changes.AddRange(change is null ? [] : [change]);
+            if (change is not null)
+            {
+                Changes.Add(change);
+            }
         }
     }
 }

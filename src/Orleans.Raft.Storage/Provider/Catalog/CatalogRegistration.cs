@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Erasure;
 using Orleans.Raft.Storage.Expiry;
+using Orleans.Raft.Storage.Feed;
 using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Migration;
@@ -19,6 +20,8 @@ internal static class CatalogRegistration
     {
         services.AddPart(name, Create);
         services.AddPart<IRaftStorageCatalog>(name, static parts => parts.Own<RaftStorageCatalog>());
+        services.AddPart<IRaftStateReader>(name, static parts => parts.Own<RaftStorageCatalog>());
+        services.AddPart(name, CreateClientReads);
         services.AddPart<IStateList>(name, static parts => new StateList(parts.Own<RaftStorageCatalog>()));
         services.AddBackupFamily(silo => CreateBackupFamily(new(silo, name)));
     }
@@ -45,6 +48,7 @@ internal static class CatalogRegistration
             History = new(release, router),
             Access = access,
             Feed = new(router, access, options.ChangeRetention, parts.Time),
+            Resolve = state => FollowedState.Resolve(state, parts.Name, parts.Silo),
             Unique = parts.Own<UniqueImports>(),
             Rewriter = new(release, router, parts.Own<PayloadGuard>(), options.MaxStateSize),
             RequireWhole = () => MigrationHost.RequireWhole(parts.Silo, parts.Name),
@@ -59,6 +63,16 @@ internal static class CatalogRegistration
                 ),
         };
     }
+
+    private static ClientReads CreateClientReads(ProviderParts parts) =>
+        new(
+            parts.Name,
+            parts.Options,
+            parts.Own<LocalIndexes>().Declared,
+            parts.Own<RaftStorageCatalog>(),
+            parts.Own<IIndexReader>(),
+            new(parts.Serializers, parts.Shared<Serialization.Serializer>())
+        );
 
     private static StateBackupFamily CreateBackupFamily(ProviderParts parts) =>
         new(

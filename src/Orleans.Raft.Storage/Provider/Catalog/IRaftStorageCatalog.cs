@@ -18,7 +18,7 @@ namespace Orleans.Raft;
 /// await catalog.BackupAsync(file, cancellationToken);
 /// </code>
 /// </example>
-public interface IRaftStorageCatalog
+public interface IRaftStorageCatalog : IRaftStateReader
 {
     /// <summary>
     /// Streams all existing states, sorted by grain type, state name and grain key (bytes). Each page of a group is
@@ -80,7 +80,8 @@ public interface IRaftStorageCatalog
     /// <summary>
     /// Reads the next page of a feed that begins with all states, and then has the newest version of each state that
     /// has changed. If you apply the pages in order, your copy ends with exactly the provider's states. It returns at
-    /// once, also if nothing has changed, and any silo can continue at a cursor.
+    /// once, also if nothing has changed, and any silo can continue at a cursor. For one state of a grain type, use
+    /// <see cref="IRaftStateReader.FollowAsync"/>.
     /// </summary>
     /// <param name="cursor">That of the last page that you have applied; null to begin.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
@@ -101,12 +102,6 @@ public interface IRaftStorageCatalog
         RaftReadOptions options,
         CancellationToken cancellationToken
     );
-
-    /// <summary>Begins a query that finds states by their content, without activating their grains.</summary>
-    /// <typeparam name="TState">Type of the state, as the grain declares it.</typeparam>
-    /// <param name="index">One of <see cref="Configuration.RaftGrainStorageOptions.Indexes"/>.</param>
-    /// <exception cref="ArgumentException">This silo does not declare the index for this provider.</exception>
-    RaftQuery<TState> Query<TState>(RaftIndex<TState> index);
 
     /// <summary>
     /// Copies states from any other grain storage. The caller supplies the ids, because grain storages can't list them.

@@ -47,6 +47,9 @@ internal sealed class RaftStorageCatalog(
     /// <summary>Reads the changes.</summary>
     public required FeedReader Feed { get; init; }
 
+    /// <inheritdoc cref="FollowedState.Resolve"/>
+    public required Func<IndexedState, IndexedState> Resolve { get; init; }
+
     /// <summary>Judges the history of the state classes in a backup.</summary>
     public required HistoryChanges History { get; init; }
 
@@ -134,11 +137,48 @@ internal sealed class RaftStorageCatalog(
     }
 
     /// <inheritdoc/>
-    public async Task<RaftChangePage> ChangesAsync(string? cursor, CancellationToken cancellationToken)
+    public Task<RaftChangePage> ChangesAsync(string? cursor, CancellationToken cancellationToken) =>
+        ChangesAsync(Feed, cursor, cancellationToken);
+
+    /// <summary>The same from a reader that may be limited to some states.</summary>
+    public async Task<RaftChangePage> ChangesAsync(FeedReader feed, string? cursor, CancellationToken cancellationToken)
     {
         await router.OwnersAsync(cancellationToken);
         RequireWhole();
-        return await Feed.ReadAsync(cursor, cancellationToken);
+        return await feed.ReadAsync(cursor, cancellationToken);
+    }
+
+    /// <summary>The reader of one state of a grain type.</summary>
+    /// <inheritdoc cref="FollowedState.Resolve" path="/exception"/>
+    public FeedReader FeedOf(IndexedState state) => Feed.Only(Resolve(state).GrainType, state.StateName);
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<RaftChangePage<TState>> FollowAsync<TState>(
+        RaftIndexBuilder<TState> states,
+        string? cursor,
+        CancellationToken cancellationToken
+    )
+    {
+        ArgumentNullException.ThrowIfNull(states);
+        var feed = FeedOf(states.Target);
+        return FeedFollower.FollowAsync(ReadPageAsync, cursor, time, cancellationToken);
+
+        async Task<RaftChangePage<TState>> ReadPageAsync(string? after, CancellationToken stopping)
+        {
+            var page = await ChangesAsync(feed, after, stopping);
+            return new()
+            {
+                IsReset = page.IsReset,
+                Changes = [.. page.Changes.Select(Typed)],
+                Cursor = page.Cursor,
+                HasMore = page.HasMore,
+            };
+        }
+
+        static RaftChangedState<TState> Typed(RaftChangedState change) =>
+            change.Record is { } record
+                ? new(change.GrainId, record.ETag, StateReading.Read<TState>(record))
+                : new(change.GrainId, ETag: null, State: default);
     }
 
     /// <inheritdoc/>

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
+using Orleans.Raft.Storage.Feed;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Rows;
@@ -71,7 +72,30 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         ValidateBacking();
         ValidateEvents();
         ValidateIndexes();
+        ValidateOpened();
         ValidateMigration();
+    }
+
+    private void ValidateOpened()
+    {
+        foreach (var (index, version) in options.OpenIndexes)
+        {
+            if (!options.Indexes.Any(one => one.GivenName == index && one.VersionNumber == version))
+            {
+                Refuse(
+                    $"{nameof(options.OpenToClients)} names index '{index}' (version {version}), which is not among "
+                        + $"{nameof(options.Indexes)}. Add it there"
+                );
+            }
+        }
+
+        foreach (var (state, _) in options.OpenFeeds)
+        {
+            if (FollowedState.FindProblem(state, name, services) is { } problem)
+            {
+                Refuse($"{nameof(options.OpenFeedToClients)}: {problem}");
+            }
+        }
     }
 
     private void ValidateMigration()

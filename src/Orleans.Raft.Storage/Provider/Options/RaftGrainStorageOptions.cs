@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Orleans.Raft;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Releases;
@@ -136,7 +137,7 @@ public sealed class RaftGrainStorageOptions
 
     /// <summary>
     /// The indexes and expiries of this provider's states, declared with <see cref="RaftIndex"/>. Declare the same ones
-    /// on all silos. A new index is built in the background. A state may have 8, and one of them may be an expiry.
+    /// on all silos. A new index is built in the background. A state may have 16, and one of them may be an expiry.
     /// </summary>
     /// <value>Empty by default. It cannot be set in configuration files.</value>
     public IList<RaftIndex> Indexes { get; } = [];
@@ -184,6 +185,38 @@ public sealed class RaftGrainStorageOptions
 
     /// <summary>The declared conversions.</summary>
     internal List<StateConversion> Conversions { get; } = [];
+
+    /// <summary>The indexes that clients may query.</summary>
+    internal HashSet<(string Name, int Version)> OpenIndexes { get; } = [];
+
+    /// <summary>The states whose feeds clients may follow, each with the function that reads one.</summary>
+    internal List<(IndexedState State, Func<RaftStateRecord, object?> Read)> OpenFeeds { get; } = [];
+
+    /// <summary>
+    /// Lets external clients query one version of an index. They can then read every state that it lists, as a whole
+    /// and without a call of its grain. No index is open by default. Make the same call on all silos.
+    /// </summary>
+    /// <typeparam name="TState">The type of the state. Orleans must be able to send it, as in a grain call.</typeparam>
+    /// <param name="index">One of <see cref="Indexes"/>. With any other, the silo does not start.</param>
+    public void OpenToClients<TState>(RaftIndex<TState> index)
+    {
+        ArgumentNullException.ThrowIfNull(index);
+        OpenIndexes.Add((index.Name, index.VersionNumber));
+    }
+
+    /// <summary>
+    /// Lets external clients follow one state of a grain type with <see cref="IRaftStateReader.FollowAsync"/>. They can
+    /// then read all such states without a call of their grains. No feed is open by default. Make the same call on all
+    /// silos.
+    /// </summary>
+    /// <typeparam name="TState">The type of the state. Orleans must be able to send it, as in a grain call.</typeparam>
+    /// <param name="states">The grain and its state, named as the clients name them. If the grain has no such state in
+    /// this provider, the silo does not start.</param>
+    public void OpenFeedToClients<TState>(RaftIndexBuilder<TState> states)
+    {
+        ArgumentNullException.ThrowIfNull(states);
+        OpenFeeds.Add((states.Target, static record => StateReading.Read<TState>(record)));
+    }
 
     /// <summary>
     /// Declares how the states of an earlier class become those of its successor. They are converted when they are

@@ -98,6 +98,16 @@ public sealed class DeclarationTests
     }
 
     [Fact]
+    public void A_condition_that_the_client_package_would_never_send_is_refused()
+    {
+        var filter = new IndexKeyFilter("by-author", Posts.On("by-author", post => post.Author).Columns);
+        AssertRefused("takes a string", () => filter.With(new(ConditionKind.In, [1])));
+        AssertRefused("does not know", () => filter.With(new(ConditionKind.In, new object[257])));
+        AssertRefused("does not know", () => filter.With(new(ConditionKind.AtLeast, [])));
+        AssertRefused("does not know", () => filter.With(default));
+    }
+
+    [Fact]
     public void Declarations_that_conflict_fail_the_start()
     {
         var index = Posts.On("by-author", post => post.Author);

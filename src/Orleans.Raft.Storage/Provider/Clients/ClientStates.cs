@@ -1,0 +1,34 @@
+using Orleans.Raft.Storage.Records;
+using Orleans.Raft.Storage.States;
+using Orleans.Serialization;
+
+namespace Orleans.Raft.Storage.Provider;
+
+/// <summary>
+/// Gives states the form in which clients read them: the grain's own class, in Orleans' binary format. A client has
+/// neither the provider's serializers nor its conversions. Most states are stored in that form, and need no work.
+/// </summary>
+internal sealed class ClientStates(StateSerializers stored, Serializer serializer)
+{
+    /// <summary>Whether a record's payload has that form, for a version of the state's class.</summary>
+    public bool CanSendAsStored(RaftStateRecord record, int version) =>
+        record.SerializerId == SerializerId.Binary.In(version)
+        && stored.WrapperOf(record.GrainId.Type, record.StateName) is null;
+
+    /// <exception cref="RaftException">Orleans cannot serialize the class.</exception>
+    public byte[] Serialize(object? state, Type declared)
+    {
+        try
+        {
+            return serializer.SerializeToArray(state);
+        }
+        catch (CodecNotFoundException missing)
+        {
+            throw new RaftException(
+                $"A state of the class {declared} can't be sent to a client: {missing.Message} Put "
+                    + "[GenerateSerializer] on the class and on the types of its members, and [Id(…)] on the members.",
+                missing
+            );
+        }
+    }
+}
