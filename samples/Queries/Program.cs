@@ -2,21 +2,16 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Hosting;
+using Orleans.Raft;
 using Queries;
 using Samples;
 
-// Orders that a client finds by customer and date, and carts that expire, on three silos without a database.
+// A back office in a client, which lists and adds up orders, and carts that expire, on three silos without a database.
 //   dotnet run --project samples/Queries [-- DATA [FIRST-PORT]]
 var data = args.Length > 0 ? args[0] : "query-data";
 var port = args.Length > 1 ? int.Parse(args[1]) : 14411;
 
-await using var silos = new ThreeSilos(data, port, silo => silo.AddRaftGrainStorage("raft", storage =>
-    {
-        storage.Groups = 4;
-        storage.Indexes.Add(ShopIndexes.ByCustomer);
-        storage.Indexes.Add(ShopIndexes.ByProduct);
-        storage.Indexes.Add(ShopIndexes.OldCarts);
-    }));
+await using var silos = new ThreeSilos(data, port, silo => silo.AddRaftGrainStorage("raft", Shop.Configure));
 Console.WriteLine($"Starting {string.Join(", ", ThreeSilos.Names)}; data in {Path.GetFullPath(data)}.");
 await silos.StartAsync();
 
@@ -43,20 +38,15 @@ for (var number = 0; number < 60; number++)
     string[] products = number % 4 == 0 ? ["tea", "scones"] : ["coffee"];
     await grains
         .GetGrain<IOrder>(number)
-        .PlaceAsync(new Order(customers[number % 3], january.AddDays(number), products));
+        .PlaceAsync(new Order(customers[number % 3], january.AddDays(number), products, Total: 5 * products.Length));
 }
 
-var search = grains.GetGrain<IOrderSearch>(0);
+var office = new BackOffice(grains.GetRaftStateReader("raft"));
 Console.WriteLine("Alice's orders in January, the newest first:");
-string? token = null;
-do
-{
-    var page = await search.FindAsync("Alice", january, january.AddMonths(1), token);
-    Console.WriteLine($"  {string.Join(", ", page.Lines.Select(line => $"#{line.Number} on {line.Order.Placed:O}"))}");
-    token = page.NextToken;
-} while (token is not null);
-
-Console.WriteLine($"{await search.CountAsync("tea")} orders contain tea.");
+await office.ShowOrdersAsync("Alice", january, number: 1);
+await office.ShowOrdersAsync("Alice", january, number: 3);
+await office.ShowTotalsAsync("tea");
+await office.CopyOrdersAsync();
 
 var cart = grains.GetGrain<ICart>("alice");
 await cart.AddAsync("tea");

@@ -88,9 +88,11 @@ public sealed class SamplesTests : IDisposable
         var output = await SampleRun.ToEndAsync("Queries", Arguments());
         string[] lines =
         [
-            "  #30 on 2027-01-31, #27 on 2027-01-28, #24 on 2027-01-25, #21 on 2027-01-22",
-            "  #6 on 2027-01-07, #3 on 2027-01-04, #0 on 2027-01-01",
+            "  Page 1 of 11 orders: #30 on 2027-01-31, #27 on 2027-01-28, #24 on 2027-01-25, #21 on 2027-01-22",
+            "  Page 3 of 11 orders: #6 on 2027-01-07, #3 on 2027-01-04, #0 on 2027-01-01",
+            "ALICE has spent 125.",
             "15 orders contain tea.",
+            "The copy has 60 orders.",
             "Alice leaves her cart with tea.",
             "The cart has expired.",
         ];
