@@ -245,6 +245,41 @@ public sealed class ClientQueryTests(SalesCluster cluster) : IClassFixture<Sales
         }
     }
 
+    [Fact]
+    public async Task A_listing_of_several_pages_has_none_of_the_states_before_and_after_its_own()
+    {
+        var grains = Enumerable.Range(100, 12).Select(key => _client.GetGrain<ISaleGrain>(key)).ToList();
+        var noise = new byte[100_000];
+        new Random(1).NextBytes(noise);
+        var large = cluster.All[0] with { Text = Convert.ToBase64String(noise) };
+        await Task.WhenAll(grains.Select(grain => grain.DraftAsync(large)));
+        var drafts = await ListAsync(States, Drafts);
+        var sales = await ListAsync(InSilo, Sales);
+        await Task.WhenAll(grains.Select(grain => grain.DraftAsync(null)));
+
+        Assert.Equal(12, drafts.Count(one => one.GrainId.GetIntegerKey() >= 100 && one.State == large));
+        Assert.DoesNotContain(drafts, one => one.GrainId.GetIntegerKey() is >= 3 and < 100);
+        Assert.Equal(cluster.All, sales.OrderBy(one => one.GrainId.GetIntegerKey()).Select(one => one.State));
+
+        static async Task<List<RaftChangedState<Sale>>> ListAsync(
+            IRaftStateReader reader,
+            RaftIndexBuilder<Sale> states
+        )
+        {
+            var changes = new List<RaftChangedState<Sale>>();
+            await foreach (var page in reader.FollowAsync(states, cursor: null))
+            {
+                changes.AddRange(page.Changes);
+                if (!page.HasMore)
+                {
+                    break;
+                }
+            }
+
+            return changes;
+        }
+    }
+
     private static async Task RefuseAsync<T>(string words, Func<Task> call)
         where T : Exception =>
         Assert.Contains(words, (await Assert.ThrowsAsync<T>(call)).Message, StringComparison.Ordinal);

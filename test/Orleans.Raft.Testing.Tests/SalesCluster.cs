@@ -66,6 +66,10 @@ public sealed class SalesCluster : IAsyncLifetime
 
     public Task DisposeAsync() => Test.DisposeAsync().AsTask();
 
+    // Orleans sends a cancellation to the same grain, as a call with other arguments.
+    private static bool IsClientRead(IIncomingGrainCallContext call) =>
+        call.TargetId.Type == GrainType.Create("raft-query-gateway") && call.Request.GetArgument(0) is string;
+
     private void Configure(ISiloBuilder silo) =>
         silo.AddRaftGrainStorage("sales", static options =>
             {
@@ -97,9 +101,7 @@ public sealed class SalesCluster : IAsyncLifetime
             })
             .UseTransactions()
             .AddIncomingGrainCallFilter(call =>
-                Filter is { } filter && call.TargetId.Type == GrainType.Create("raft-query-gateway")
-                    ? filter(call)
-                    : call.Invoke()
+                Filter is { } filter && IsClientRead(call) ? filter(call) : call.Invoke()
             )
             .Services.AddKeyedSingleton<IGrainStorageSerializer, JsonGrainStorageSerializer>("sales-json");
 }
