@@ -165,8 +165,8 @@ public sealed class RulesTests
     [InlineData("namespace Orleans.Raft.Storage.Rows; class C { IRaftStorageCatalog c; }", "Rows", 1)]
     [InlineData("using Orleans.Configuration; class C { string s = nameof(RaftGrainStorageOptions); }", "Streams", 1)]
     [InlineData("class C { void M() => services.AddRaftGrainStorage(); }", "Streams", 1)]
-    [InlineData("namespace Orleans.Raft.Storage.Indexes; class C { int i = IndexLimits.MaxIndexes; }", "States", 1)]
-    [InlineData("namespace Orleans.Raft.Storage.Indexes; class C { int i = IndexLimits.MaxIndexes; }", "Expiry", 0)]
+    [InlineData("namespace Orleans.Raft.Storage.Indexes; class C { DeclaredIndex index; }", "States", 1)]
+    [InlineData("namespace Orleans.Raft.Storage.Indexes; class C { DeclaredIndex index; }", "Expiry", 0)]
     [InlineData(
         "namespace Orleans.Raft.Storage.Indexes; record C(long Term) { bool b = Term.Equals(1); }",
         "States",
