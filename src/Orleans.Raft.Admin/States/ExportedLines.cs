@@ -17,19 +17,18 @@ internal sealed class ExportedLines(GrainKeys keys)
     private const int FieldBytes = 256 << 10;
 
     private readonly LineClasses _classes = new(keys.Services);
+    private readonly Dictionary<(string Provider, string Type, string Name), Classes> _kinds = [];
 
     public StateValueView Of(StateView view, RaftStateRecord record)
     {
-        var shown = StateValueView.Of(view, record, keys);
+        var (shownClass, stored, sourced) = ClassesOf(view);
+        var shown = StateValueView.Of(view, record, shownClass);
         if (shown.Value is not { } value)
         {
             return shown;
         }
 
-        var stored = Array.Find(_classes.AllOf(view.Type), one =>
-            one.StateName == view.Name && one.Provider == view.Provider
-        );
-        if (StoredClass.Of(stored?.Type) is { IsTransactional: false } sourced && sourced.TryRead(record) is { } whole)
+        if (sourced is { IsTransactional: false } && sourced.TryRead(record) is { } whole)
         {
             shown = shown with { Version = sourced.VersionOf(whole) };
         }
@@ -50,6 +49,22 @@ internal sealed class ExportedLines(GrainKeys keys)
             };
     }
 
+    private Classes ClassesOf(StateView view)
+    {
+        var kind = (view.Provider, view.Type, view.Name);
+        if (!_kinds.TryGetValue(kind, out var classes))
+        {
+            var shown = StateJson.ClassOf(keys.ClassOf(view.Type), view.Name, keys.Services);
+            var stored = Array.Find(_classes.AllOf(view.Type), one =>
+                one.StateName == kind.Name && one.Provider == kind.Provider
+            );
+            classes = new(shown, stored, StoredClass.Of(stored?.Type));
+            _kinds[kind] = classes;
+        }
+
+        return classes;
+    }
+
     private bool Restores(StateView view, ImportedClass? stored, JsonElement value, RaftStateRecord record)
     {
         if (stored is null)
@@ -67,4 +82,10 @@ internal sealed class ExportedLines(GrainKeys keys)
 
         return _classes.ConverterOf(stored.Content?.PropertyType ?? stored.Type, writer).Restores(value, record);
     }
+
+    /// <summary>The classes of the states of one grain type under one name.</summary>
+    /// <param name="Shown">That of their JSON.</param>
+    /// <param name="Imported">That which an import gives them; null if no grain class declares them.</param>
+    /// <param name="Wrapper">Orleans' class around them; null if they have none.</param>
+    private sealed record Classes(ShownClass Shown, ImportedClass? Imported, StoredClass? Wrapper);
 }

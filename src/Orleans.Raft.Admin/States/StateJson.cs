@@ -14,6 +14,11 @@ namespace Orleans.Raft.Admin;
 /// <summary>A state that a grain class declares.</summary>
 internal sealed record DeclaredState(string Name, string Provider, Type Type);
 
+/// <summary>The class as which a state is shown.</summary>
+/// <param name="Type">Null if no grain class declares the state.</param>
+/// <param name="Content">The member of Orleans' class around the state that holds it; null if there is no such class.</param>
+internal readonly record struct ShownClass(Type? Type, PropertyInfo? Content);
+
 /// <summary>
 /// Turns a stored state into JSON. A payload that is JSON already is shown as it is. Any other payload does not name
 /// its type, so the type is taken from the grain class that declares the state.
@@ -22,7 +27,6 @@ internal static class StateJson
 {
     private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
-    // An export asks for both with each state.
     private static readonly ConcurrentDictionary<Type, DeclaredState[]> Declared = new();
     private static readonly ConcurrentDictionary<Type, MethodInvoker> Readers = new();
 
@@ -47,19 +51,21 @@ internal static class StateJson
             TypeInfoResolver = new DefaultJsonTypeInfoResolver { Modifiers = { AddHiddenMembers, AddSetters } },
         };
 
-    /// <summary>The state as JSON, its type if that is known, and otherwise why there is no JSON.</summary>
-    public static (JsonElement? Value, Type? Type, string? Note) Read(
-        RaftStateRecord record,
-        Type? grain,
-        IServiceProvider services
-    )
+    /// <summary>Finds the class as which a grain's state is shown. That takes reflection, and so is slow.</summary>
+    public static ShownClass ClassOf(Type? grain, string stateName, IServiceProvider services)
     {
-        var type = FindDeclared(grain).FirstOrDefault(state => state.Name == record.StateName)?.Type
-            ?? DeclaredStates.StoredClassOf(grain, record.StateName, provider: null, services);
+        var type = FindDeclared(grain).FirstOrDefault(state => state.Name == stateName)?.Type
+            ?? DeclaredStates.StoredClassOf(grain, stateName, provider: null, services);
 
         // Of Orleans' class around a transactional or event-sourced state, only the grain's own is shown.
         var content = type is null ? null : ImportedClass.ContentOf(type);
-        type = content?.PropertyType ?? type;
+        return new(content?.PropertyType ?? type, content);
+    }
+
+    /// <summary>The state as JSON, its type if that is known, and otherwise why there is no JSON.</summary>
+    public static (JsonElement? Value, Type? Type, string? Note) Read(RaftStateRecord record, ShownClass shownClass)
+    {
+        var (type, content) = shownClass;
         if (!record.SerializerId.IsBinary && TryParse(record.Payload) is { } stored)
         {
             return (content is null ? stored : MemberOf(stored, content.Name), type, null);

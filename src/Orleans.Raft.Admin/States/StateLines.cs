@@ -269,7 +269,8 @@ internal sealed class StateLines(
             return;
         }
 
-        var (json, type, _) = StateJson.Read(record, _keys.ClassOf($"{record.GrainId.Type}"), services);
+        var shownClass = StateJson.ClassOf(_keys.ClassOf($"{record.GrainId.Type}"), record.StateName, services);
+        var (json, type, _) = StateJson.Read(record, shownClass);
         if (json is null)
         {
             return;

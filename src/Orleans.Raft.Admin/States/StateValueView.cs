@@ -42,9 +42,13 @@ internal sealed record StateValueView(
     /// <param name="view">Which state it is.</param>
     /// <param name="record">Its bytes.</param>
     /// <param name="keys">Knows the grains' classes.</param>
-    public static StateValueView Of(StateView view, RaftStateRecord record, GrainKeys keys)
+    public static StateValueView Of(StateView view, RaftStateRecord record, GrainKeys keys) =>
+        Of(view, record, StateJson.ClassOf(keys.ClassOf(view.Type), record.StateName, keys.Services));
+
+    /// <summary>Shows a record whose class has been looked up.</summary>
+    public static StateValueView Of(StateView view, RaftStateRecord record, ShownClass shownClass)
     {
-        var (value, type, note) = StateJson.Read(record, keys.ClassOf(view.Type), keys.Services);
+        var (value, type, note) = StateJson.Read(record, shownClass);
         return new(
             view with
             {
