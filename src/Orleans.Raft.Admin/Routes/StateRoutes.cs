@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Provider;
@@ -21,6 +22,7 @@ internal sealed class StateRoutes : IAdminRoutes
             new("GET", "state-types", AdminRights.States, ListKindsAsync),
             new("GET", "states", AdminRights.States, ListAsync),
             new("GET", "states/export", AdminRights.States, ExportAsync),
+            new("GET", "states/lines", AdminRights.States, StreamAsync),
             new("POST", "states/changes", AdminRights.States | AdminRights.Change, ReadChangesAsync),
             new("GET", "state", AdminRights.States, GetAsync),
             new("POST", "state/clear", AdminRights.States | AdminRights.Change, ClearAsync),
@@ -80,6 +82,25 @@ internal sealed class StateRoutes : IAdminRoutes
         }
 
         return new { States = states, Next = (string?)null };
+    }
+
+    private static Task<object?> StreamAsync(AdminCall call)
+    {
+        var stopping = call.Silo.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+        return Task.FromResult<object?>(new ExportStream(ReadLinesAsync(call), call.Silo.Time, stopping));
+    }
+
+    private static async IAsyncEnumerable<StateValueView> ReadLinesAsync(AdminCall call)
+    {
+        var keys = new GrainKeys(call.Silo.Services);
+        var lines = new ExportedLines(keys);
+        await foreach (var (view, read) in ScanAsync(call, keys))
+        {
+            if (await read() is { } record)
+            {
+                yield return lines.Of(view, record);
+            }
+        }
     }
 
     // A cursor may be too long for a URL.

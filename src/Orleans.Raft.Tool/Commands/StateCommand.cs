@@ -409,52 +409,31 @@ internal sealed class StateCommand : IRemoteCommand
 
     private async Task<int> ExportAsync(Session session)
     {
-        var count = 0L;
-        var withoutJson = 0L;
-        var unexplainedPrefix = session.Get(_prefix);
+        var copy = new ExportCopy(session, session.Get(_prefix), [.. Filters(session)]);
         var path = session.Get(_to);
-        await (path is null ? WriteLinesAsync(session.Terminal.Output) : OutputFile.WriteAsync(path, async file =>
-                {
-                    await using var writer = new StreamWriter(file, new UTF8Encoding(), leaveOpen: true);
-                    await WriteLinesAsync(writer);
-                }));
-        var message =
-            $"States exported: {NumericText.Of(count)}."
-            + (
-                withoutJson > 0
-                    ? $" Of these, {NumericText.Of(withoutJson)} have only a 'payload', and a 'note' on why."
-                    : ""
-            );
+        if (path is null)
+        {
+            await copy.WriteAsync(session.Terminal.Output);
+        }
+        else
+        {
+            await OutputFile.WriteAsync(path, async file =>
+            {
+                await using var writer = new StreamWriter(file, new UTF8Encoding(), leaveOpen: true);
+                await copy.WriteAsync(writer);
+            });
+        }
+
+        var message = $"States exported: {NumericText.Of(copy.States)}.";
+        if (copy.WithoutJson > 0)
+        {
+            message += $" Of these, {NumericText.Of(copy.WithoutJson)} have only a 'payload', and a 'note' on why.";
+        }
+
         session.Note(message);
         return path is null
             ? ExitCode.Done
-            : session.Show(new JsonObject { ["file"] = path, ["states"] = count }, _ => session.Line(path));
-
-        async Task WriteLinesAsync(TextWriter lines)
-        {
-            // The silo prepares the next page while this one is printed.
-            for (var reading = ReadAsync(after: null); reading is not null; )
-            {
-                var page = await reading;
-                reading = page["next"] is { } next ? ReadAsync($"{next}") : null;
-                var states = page.Items("states");
-                await lines.WriteAsync(string.Concat(states.Select(static found => $"{LineOf(found).PrintLine()}\n")));
-                session.Terminal.HasResult |= path is null && states.Length > 0;
-                if (session.NotePrefix(unexplainedPrefix, states.Select(static found => found["state"]!)))
-                {
-                    unexplainedPrefix = null;
-                }
-
-                count += states.Length;
-                withoutJson += states.Count(static found => found["note"] is not null);
-            }
-        }
-
-        Task<JsonNode> ReadAsync(string? after) =>
-            session.Client.GetAsync(
-                "states/export",
-                [.. Filters(session), ("prefix", session.Get(_prefix)), ("limit", "1000"), ("after", after)]
-            );
+            : session.Show(new JsonObject { ["file"] = path, ["states"] = copy.States }, _ => session.Line(path));
     }
 
     private async Task<int> AcceptLossAsync(Session session)

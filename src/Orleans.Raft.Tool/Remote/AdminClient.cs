@@ -12,11 +12,13 @@ namespace Orleans.Raft.Tool;
 /// </summary>
 internal sealed class AdminClient : IDisposable
 {
+    /// <summary>How long a silo may be silent during a read.</summary>
+    public static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(30);
+
     // A busy machine may need long to connect. With several addresses, each first gets a short try, so that a silo
     // whose machine is off does not delay every command.
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(25);
     private static readonly TimeSpan FirstConnectTimeout = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan ChangeTimeout = TimeSpan.FromSeconds(120);
 
     private readonly Uri[] _consoles;
@@ -86,6 +88,17 @@ internal sealed class AdminClient : IDisposable
     public Task<JsonNode> GetAsync(string route, params (string Name, string? Value)[] arguments) =>
         SendAsync(HttpMethod.Get, WithQuery(route, arguments), body: null, isChange: false);
 
+    /// <summary>Reads a route that answers with JSON Lines, and returns what their reader returns.</summary>
+    /// <param name="route">The route.</param>
+    /// <param name="readLines">Reads the answer. If it throws <see cref="HttpRequestException"/>, it gets the same
+    /// answer from the next address.</param>
+    /// <param name="arguments">Those that are null are left out.</param>
+    public Task<JsonNode> GetLinesAsync(
+        string route,
+        Func<Stream, Task<JsonNode>> readLines,
+        params (string Name, string? Value)[] arguments
+    ) => SendAsync(HttpMethod.Get, WithQuery(route, arguments), body: null, isChange: false, readLines);
+
     /// <summary>Requests a change; arguments that are null are left out.</summary>
     public Task<JsonNode> PostAsync(string route, params (string Name, string? Value)[] arguments) =>
         SendAsync(HttpMethod.Post, route, BodyOf(arguments), isChange: true);
@@ -143,7 +156,13 @@ internal sealed class AdminClient : IDisposable
                 $"'{url}' is not an address such as http://localhost:8080/admin."
             );
 
-    private async Task<JsonNode> SendAsync(HttpMethod method, string route, Func<HttpContent>? body, bool isChange)
+    private async Task<JsonNode> SendAsync(
+        HttpMethod method,
+        string route,
+        Func<HttpContent>? body,
+        bool isChange,
+        Func<Stream, Task<JsonNode>>? readLines = null
+    )
     {
         var failures = new List<string>();
 
@@ -160,6 +179,11 @@ internal sealed class AdminClient : IDisposable
             try
             {
                 using var response = await SendWithTokenAsync(next.Place, next.Http, method, route, body, limit.Token);
+                if (readLines is not null && response.Content.Headers.ContentType?.MediaType is "application/jsonl")
+                {
+                    return await readLines(await response.Content.ReadAsStreamAsync(limit.Token));
+                }
+
                 var answer = Read(console, response, await response.Content.ReadAsStringAsync(limit.Token), isChange);
                 if (isChange || !answer.Is("isStarting"))
                 {
@@ -216,12 +240,12 @@ internal sealed class AdminClient : IDisposable
         using var request = NewRequest(place, method, route, body?.Invoke());
         if (_givenToken is not null || !_consoles[place].IsLoopback)
         {
-            return await http.SendAsync(request, limit);
+            return await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit);
         }
 
         var challenge = RandomNumberGenerator.GetHexString(TokenDiscovery.Length, lowercase: true);
         request.Headers.Add(TokenDiscovery.ChallengeHeader, challenge);
-        var response = await http.SendAsync(request, limit);
+        var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit);
         if (
             response.StatusCode != System.Net.HttpStatusCode.Unauthorized
             || LocalToken.Find(_consoles[place], challenge, response) is not { } found
@@ -233,7 +257,7 @@ internal sealed class AdminClient : IDisposable
         response.Dispose();
         (_tokens[place], _consoles[place]) = found;
         using var again = NewRequest(place, method, route, body?.Invoke());
-        return await http.SendAsync(again, limit);
+        return await http.SendAsync(again, HttpCompletionOption.ResponseHeadersRead, limit);
     }
 
     private async Task<(string Text, bool MayHaveArrived)> ExplainAsync(Uri console, Exception exception)

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using System.Net.Http.Json;
-using System.Text.Json;
 using Npgsql;
 
 namespace Orleans.Raft.Benchmarks.Calls;
@@ -16,17 +14,13 @@ internal sealed class Exports(SiloRig rig, string connection)
         {
             DefaultRequestHeaders = { Authorization = new("Bearer", SiloRig.AdminToken) },
         };
-        var count = 0;
-        for (var after = ""; after is not null; )
-        {
-            var page = await http.GetFromJsonAsync<JsonElement>(
-                $"{rig[1].AdminUrl}/api/v1/states/export?provider=indexed&limit=1000&after={Uri.EscapeDataString(after)}"
-            );
-            count += page.GetProperty("states").GetArrayLength();
-            after = page.TryGetProperty("next", out var next) ? next.GetString() : null;
-        }
+        using var lines = new StreamReader(
+            await http.GetStreamAsync($"{rig[1].AdminUrl}/api/v1/states/lines?provider=indexed"),
+            bufferSize: 64 << 10
+        );
 
-        return count;
+        // The last line is no state.
+        return await CountLinesAsync(lines) - 1;
     }
 
     public Task<int> FromToolAsync() =>

@@ -272,6 +272,14 @@ public sealed class StateToolTests : IDisposable
         Assert.Equal(1, await scene.Grains.GetGrain<IBasketGrain>("d").CountAsync());
     }
 
+    // A binder's value differs at each reading.
+    private static string WithoutValue(string line)
+    {
+        var fields = line.Length == 0 ? [] : JsonNode.Parse(line)!.AsObject();
+        fields["value"] = null;
+        return fields.PrintLine();
+    }
+
     private static async Task ImportWhatJsonCannotHoldAsync(AdminScene scene)
     {
         var binders = BinderGrain.Kinds.ToDictionary(kind => kind, kind => scene.Grains.GetGrain<IBinderGrain>(kind));
@@ -281,6 +289,7 @@ public sealed class StateToolTests : IDisposable
         Assert.Equal(["null", "plain"], lines.Where(line => line["payload"] is null).Select(line => line.Text("key")));
 
         var feed = (await scene.ExpectAsync("state changes --provider shop")).Output.Split('\n');
+        Assert.Subset(feed.Select(WithoutValue).ToHashSet(), exported.Split('\n').Select(WithoutValue).ToHashSet());
         var ofBinders = feed.Where(line =>
             line.Contains("\"binder\"", StringComparison.Ordinal)
             || !line.Contains("\"type\"", StringComparison.Ordinal)
