@@ -41,6 +41,13 @@ public sealed partial class ConsoleTests
         await browser.PressAsync("tbody a.key", Enter);
         await WaitAsync(browser, "pre", "2027-03-01");
 
+        await OpenAsync(browser, "indexes", "by-amount");
+        await browser.PressAsync("a.key[href*=by-amount]", Enter);
+        await WaitAsync(browser, "main", "Sum of");
+        await browser.EvaluateAsync("document.querySelector('select[name=sum]').value = 'amount'");
+        await browser.PressAsync("form.query button.primary", Enter);
+        await WaitAsync(browser, "main", "64 in all. The sum of amount is 2048");
+
         await indexes.RestartWithoutByAmountAsync();
         await OpenAsync(browser, "indexes", "does not declare it");
         await browser.PressAsync("tbody button.risky", Enter);

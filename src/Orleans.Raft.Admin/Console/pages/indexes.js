@@ -31,8 +31,8 @@ async function load({ parameters }) {
   }
   try {
     const query = conditions(index, parameters);
-    const [page, total] = await Promise.all([get('indexes/entries', { ...query, after: parameters.after, limit: 50 }), parameters.count && get('indexes/count', query)]);
-    return { index, ...page, total: total?.count };
+    const [page, total] = await Promise.all([get('indexes/entries', { ...query, after: parameters.after, limit: 50 }), (parameters.count || parameters.sum) && get('indexes/count', { ...query, sum: parameters.sum })]);
+    return { index, ...page, total };
   } catch (error) {
     // The form stays on the page, so that a value can be corrected.
     return { index, problem: error.message };
@@ -63,6 +63,12 @@ const drop = (view, index) => confirm(view, {
 });
 
 const columnText = column => `${column.isCollection ? 'each of ' : ''}${visible(column.name)}${column.isDescending ? ' ↓' : ''}`;
+
+const numberTypes = ['integer', 'decimal', 'single', 'double'];
+const summable = index => [...index.columns, ...index.included].filter(value => numberTypes.includes(value.type)).map(value => value.name);
+
+// The sum stays a text, because it may have more digits than a number of JavaScript.
+const totalText = (total, name) => `${number(total.count)} in all${name ? `. The sum of ${visible(name)} is ${total.sum}` : ''}`;
 
 const progress = index => h('div.wrap',
   index.state === 'building' && h('span.use', meter(index.builtGroups / index.groups), `${index.builtGroups}/${index.groups} groups, ${count(index.builtStates, 'state')}`),
@@ -95,6 +101,7 @@ const renderList = (data, view) => [
 function renderForm(index, view) {
   const input = (label, name, title) => h('label.grow', label, h('input', { name, value: view.parameters[name] ?? '', placeholder: title, title, autocomplete: 'off', spellcheck: 'false' }));
   const check = (label, name) => h('label.check', h('input', { type: 'checkbox', name, value: 'true', checked: Boolean(view.parameters[name]) }), label);
+  const sums = summable(index).map(name => h('option', { value: name, selected: name === view.parameters.sum }, visible(name)));
   const onsubmit = event => {
     event.preventDefault();
     const blank = Object.fromEntries(Object.keys(view.parameters).map(name => [name, null]));
@@ -104,14 +111,15 @@ function renderForm(index, view) {
     h('div.filters', index.columns.map((column, at) => [input(`${columnText(column)} equals`, `equal${at + 1}`, column.form), check('Null', `null${at + 1}`), column.form === 'any text' && check('Empty', `empty${at + 1}`)])),
     h('div.filters',
       input('Next column: from', 'from', 'Included'), input('Up to', 'to', 'Not included'), input('Or starts with', 'prefix', 'For text'),
-      check('Count', 'count'), index.failures.length > 0 && check('Skip failed states', 'skipFailed'), h('button.primary', 'Search')));
+      check('Count', 'count'), sums.length > 0 && h('label', 'Sum of', h('select', { name: 'sum' }, h('option', { value: '' }, 'Nothing'), sums)),
+      index.failures.length > 0 && check('Skip failed states', 'skipFailed'), h('button.primary', 'Search')));
 }
 
 const renderOne = ({ index, entries, next, total, problem }, view) => [
   heading(h('span.key', visible(index.name)), visible(`Version ${index.version}, on the state “${index.stateName}” of ${index.type}. A query activates no grain.`)),
   card(null, [
     renderForm(index, view),
-    h('div.padded', { role: 'status' }, problem && h('p.notice.bad', visible(problem)), total != null && h('p.soft', `${number(total)} in all`)),
+    h('div.padded', { role: 'status' }, problem && h('p.notice.bad', visible(problem)), total && h('p.soft', totalText(total, view.parameters.sum))),
     entries && (entries.length === 0 ? empty('No state matches.') : table(entries, entry => JSON.stringify([entry.state.id, entry.values]), [
       ...index.columns.map((column, at) => ({ title: visible(column.name), cell: ({ values }) => values[at] === null ? h('i.soft', 'null') : h('div.key', visible(values[at])) })),
       { title: 'Key', cell: ({ state }) => h('a.key', { href: href('states', { id: state.id }) }, programKey(state) || '(empty)') },
