@@ -54,8 +54,20 @@ public sealed partial class StateKindTests
         Assert.Equal(hasCommitted ? 13 : 11, await query.Where(static _ => true).SumAsync<int>("total"));
     }
 
+    [Theory]
+    [InlineData(true, "cb")]
+    [InlineData(false, "bc")]
+    public async Task Skip_passes_over_a_prepared_state_once_at_the_place_that_commits(bool hasCommitted, string order)
+    {
+        await Test.SeedStateAsync(Joint("transactional", "c"), new Tally { Numbers = [10] });
+        await Test.Services.GetRequiredKeyedService<IRaftIndexManagement>(Provider).WaitUntilReadyAsync();
+        await LeavePreparedAsync("transactional", hasCommitted, number: 2);
+        var rest = await Catalog.Query(IndexOf("transactional")).Skip(1).ToPageAsync(5);
+        Assert.Equal(order[1..], string.Concat(rest.Items.Select(static one => one.GrainId.Key)));
+    }
+
     [Fact]
-    public async Task The_groups_add_up_transactional_states_without_reading_those_that_are_settled()
+    public async Task The_groups_add_up_and_list_transactional_states_without_reading_those_that_are_settled()
     {
         await Test.SeedStateAsync(Joint("transactional", "c"), new Tally { Numbers = [10] });
         var groups = Test.Services.GetRequiredKeyedService<IndexGroups>(Provider);
@@ -82,6 +94,17 @@ public sealed partial class StateKindTests
         var unknown = read with { OpenTransactions = 1 };
         var refusals = await groups.AskAllAsync(group => IndexGroups.ReadAsync(group, unknown, None), None);
         Assert.All(refusals, static one => Assert.Equal(IndexReadResult.NeedsStates, one.Page.Result));
+
+        Assert.False((await ReadEntryAsync(read)).HasRecord);
+        Assert.True((await ReadEntryAsync(unknown)).HasRecord);
+
+        async Task<IndexedRecord> ReadEntryAsync(IndexRead totalled)
+        {
+            var flags = totalled.Flags | IndexReadFlags.Payloads | IndexReadFlags.OnlyOpenStates;
+            var ids = totalled with { Kind = IndexReadKind.Entries, Flags = flags };
+            var pages = await groups.AskAllAsync(group => IndexGroups.ReadAsync(group, ids, None), None);
+            return Assert.Single(pages.SelectMany(static one => one.Page.Records));
+        }
     }
 
     [Fact]

@@ -126,11 +126,15 @@ internal sealed partial class BackedStateMachine
 
         return (filled, default);
 
-        Task<GrainRecord?> FindAsync(IndexedRecord one) =>
-            FillAsync(
-                place,
-                index.RowOf((areStates ? one.Position : IndexRowKeys.GrainKeyOf(one.Position)).Span),
-                one.Record
-            );
+        Task<GrainRecord?> FindAsync(IndexedRecord one)
+        {
+            if (!one.HasRecord)
+            {
+                return Task.FromResult<GrainRecord?>(one.Record with { Exists = true });
+            }
+
+            var grainKey = areStates ? one.Position : IndexRowKeys.GrainKeyOf(one.Position);
+            return FillAsync(place, index.RowOf(grainKey.Span), one.Record);
+        }
     }
 }

@@ -59,9 +59,9 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     )
     {
         var (index, local) = await FindAsync(query, cancellationToken);
+        await groups.OwnersAsync(cancellationToken);
         query = WithKind(query);
-        var wanted = query.NeedsPayloads ? IndexReadFlags.Payloads : IndexReadFlags.PositionsOnly;
-        var whole = ReadOf(query, IndexReadKind.Entries, index, wanted);
+        var whole = EntriesOf(query, index, local);
         var read = token is null ? whole : PageToken.Decode(groups.Provider, whole, token);
         if (query.Check is not null && local is null)
         {
@@ -84,28 +84,30 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             {
                 // The more entries were left out, the more are read ahead.
                 var ahead = Math.Min(size - hits.Count + (2 * (seen - hits.Count)), most - seen);
-                if (await scan.NextAsync(ahead, cancellationToken) is not var (group, (position, record, _)))
+                if (await scan.NextAsync(ahead, cancellationToken) is not var (group, entry))
                 {
                     break;
                 }
 
-                var grainKey = IndexRowKeys.GrainKeyOf(position);
-                var state = query.NeedsPayloads
-                    ? await groups.StateOfAsync(group, index, grainKey, record, cancellationToken)
-                    : new RaftStateRecord(
-                        IndexGroups.GrainOf(index, grainKey.Span),
-                        "",
-                        serializerId: default,
-                        payload: default
-                    );
-                var entry = new IndexHit(IndexRowKeys.IndexKeyOf(position)[1..], state);
-                if (await SelectAsync(query, local?.Declared, entry, settled, cancellationToken) is { } hit)
+                last = entry.Position;
+                bytes += entry.Record.PageBytes;
+                var indexKey = IndexRowKeys.IndexKeyOf(last)[1..];
+                var grainKey = IndexRowKeys.GrainKeyOf(last);
+                if (!query.NeedsPayloads || (read.Wants(IndexReadFlags.OnlyOpenStates) && !entry.HasRecord))
+                {
+                    var grain = IndexGroups.GrainOf(index, grainKey.Span);
+                    hits.Add(new(indexKey, new RaftStateRecord(grain, "", serializerId: default, payload: default)));
+                    continue;
+                }
+
+                var record = await groups.StateOfAsync(group, index, grainKey, entry.Record, cancellationToken);
+                if (
+                    await SelectAsync(query, local?.Declared, new(indexKey, record), settled, cancellationToken) is
+                    { } hit
+                )
                 {
                     hits.Add(hit);
                 }
-
-                bytes = bytes + record.PageBytes;
-                last = position;
             }
 
             return new IndexHits(hits, scan.HasMore ? PageToken.Encode(groups.Provider, whole, last.Span) : null);
@@ -202,6 +204,25 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             (byte[])[(byte)IndexKeyKind.Value, .. indexKeys.To.Span]
         );
 
+    // The entries of a transactional state without an open transaction are those of its committed value, so its id
+    // needs no state (docs/safety/transactions.md#prepared-entries).
+    private IndexRead EntriesOf(IndexQuery query, StoredIndex index, LocalIndex? local)
+    {
+        if (!query.NeedsPayloads)
+        {
+            return ReadOf(query, IndexReadKind.Entries, index, IndexReadFlags.PositionsOnly);
+        }
+
+        var read = ReadOf(query, IndexReadKind.Entries, index, IndexReadFlags.Payloads);
+        var wantsIds = query is { Result: IndexResult.Id, Filter: null, Check: null };
+        if (wantsIds && groups.HasAggregates && OpenTransactionsOf(local!) is { } open)
+        {
+            return read with { Flags = read.Flags | IndexReadFlags.OnlyOpenStates, OpenTransactions = open };
+        }
+
+        return read;
+    }
+
     // The id of the index that lists the open transactions of its states; null if there is none that helps. No selector
     // tells the time of a write, so such a state can't be judged by itself.
     private ulong? OpenTransactionsOf(LocalIndex local)
@@ -221,21 +242,15 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
     )
     {
         var totals = new IndexTotals(index.ColumnShapes, plan);
+
+        // An index that includes values gets here only with a query that reads the states.
+        query = query with { Result = index.IncludesValues ? IndexResult.State : IndexResult.Id };
         string? token = null;
         do
         {
-            var page = await ReadAsync(
-                query with
-                {
-                    Result = IndexResult.Id,
-                },
-                IndexLimits.MaxPageSize,
-                token,
-                cancellationToken
-            );
+            var page = await ReadAsync(query, IndexLimits.MaxPageSize, token, cancellationToken);
             foreach (var hit in page.Hits)
             {
-                // An index that includes values gets here only with a query that reads the states.
                 var included = index.IncludesValues ? local!.Declared.IncludedOf(hit.Record.GrainId, hit.State!) : [];
                 totals.Add(hit.IndexKey.Span, included);
             }
@@ -280,7 +295,10 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             var moved = now.Exists(key => hit.IndexKey.Span.SequenceEqual(key))
                 ? null
                 : now.Find(key => !listed.Contains(key) && Array.Exists(ranges, range => range.Contains(key)));
-            hit = moved is null ? hit : hit with { IndexKey = moved };
+            if (moved is not null)
+            {
+                hit = hit with { IndexKey = moved };
+            }
         }
 
         return (hit with { Record = record ?? hit.Record }, stored);
@@ -314,7 +332,10 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                     check ??= static _ => true;
                 }
 
-                state = state is null ? null : wrapper.ValueOf(state);
+                if (state is not null)
+                {
+                    state = wrapper.ValueOf(state);
+                }
             }
 
             if (check is not null && !index.HasEntry(hit.Record.GrainId, state, hit.IndexKey, check))

@@ -33,7 +33,11 @@ internal enum IndexReadResult : byte
 /// <param name="Position">That of its entry, or for <see cref="IndexReadKind.States"/> the grain's key.</param>
 /// <param name="Record">Its record. It has index keys only for <see cref="IndexReadKind.States"/>.</param>
 /// <param name="IsUnconfirmed">The entry is not known to agree with this version of the record.</param>
-internal sealed record IndexedRecord(ReadOnlyMemory<byte> Position, GrainRecord Record, bool IsUnconfirmed = false);
+internal sealed record IndexedRecord(ReadOnlyMemory<byte> Position, GrainRecord Record, bool IsUnconfirmed = false)
+{
+    /// <summary>False if the query has wanted only its position.</summary>
+    public bool HasRecord => Record.Version != default;
+}
 
 /// <summary>
 /// The answer to a command or query for an index, all of it as of one moment. Little-endian: format byte, result byte,

@@ -47,14 +47,20 @@ internal enum IndexReadFlags : byte
 
     /// <summary>The positions come in descending order.</summary>
     Reversed = 32,
+
+    /// <summary>
+    /// Of transactional states, only those that may have an open transaction need their records. It needs the feature
+    /// level of aggregates.
+    /// </summary>
+    OnlyOpenStates = 64,
 }
 
 /// <summary>
 /// A query for the rows of an index. Its answer is an
 /// <see cref="IndexPage"/>. Little-endian: format byte, kind byte, index (8), range (4 + n twice), most rows (4), most
 /// bytes (4), flags byte. One for totals continues with the two places of its plan (4 each, -1 for none), the index of
-/// open transactions (8) and the view (16). A query that is reversed or has parts
-/// continues with their number (4) and each of them (4 + n twice).
+/// open transactions (8) and the view (16). One for <see cref="IndexReadFlags.OnlyOpenStates"/> continues with only that
+/// index. A query that is reversed or has parts then continues with their number (4) and each of them (4 + n twice).
 /// </summary>
 /// <param name="Kind">What it reads.</param>
 /// <param name="Index">The index's id.</param>
@@ -91,7 +97,8 @@ internal readonly record struct IndexRead(
     public TotalsPlan Plan { get; init; }
 
     /// <summary>
-    /// For the totals of transactional states, the id of the index that lists those with an open transaction; else 0.
+    /// For totals of transactional states and for <see cref="IndexReadFlags.OnlyOpenStates"/>, the id of the index that
+    /// lists the states with an open transaction; else 0.
     /// </summary>
     public ulong OpenTransactions { get; init; }
 
@@ -126,6 +133,10 @@ internal readonly record struct IndexRead(
                 OpenTransactions = reader.UInt64(),
                 View = reader.Guid(),
             };
+        }
+        else if (read.Wants(IndexReadFlags.OnlyOpenStates))
+        {
+            read = read with { OpenTransactions = reader.UInt64() };
         }
 
         if (!reader.IsAtEnd)
@@ -200,6 +211,10 @@ internal readonly record struct IndexRead(
             writer.Int32(Plan.Value ?? -1);
             writer.UInt64(OpenTransactions);
             writer.Guid(View);
+        }
+        else if (Wants(IndexReadFlags.OnlyOpenStates))
+        {
+            writer.UInt64(OpenTransactions);
         }
 
         if (IsExtended)

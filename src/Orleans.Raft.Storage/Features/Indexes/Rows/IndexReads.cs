@@ -32,6 +32,7 @@ internal sealed class IndexReads
 
             // Also the end of a view, which waits for the scan that uses it.
             { Kind: IndexReadKind.Totals } => QueryScope.Page,
+            { OpenTransactions: not 0 } => QueryScope.Page,
             { MaxRows: <= FewRows, Parts: null, Range.From.Span: [] or [(byte)IndexKeyKind.Value, ..] } =>
                 QueryScope.Ranges,
             _ => QueryScope.Page,
@@ -160,6 +161,7 @@ internal sealed class IndexReads
             return Array.ConvertAll(groups, group => group.Count(group.Positions(ranges, read), most));
         }
 
+        var open = Array.ConvertAll(groups, group => read.Wants(IndexReadFlags.OnlyOpenStates) ? group.FindOpen(read) : null);
         var scans = Array.ConvertAll(groups, group => group.Positions(ranges, read).GetEnumerator());
         var records = Array.ConvertAll(groups, static _ => new List<IndexedRecord>());
         var pages = Array.ConvertAll(groups, static group => new IndexPage(IndexReadResult.Done, group._owned));
@@ -175,7 +177,7 @@ internal sealed class IndexReads
             var bytes = 0L;
             while (count < read.MaxRows && bytes < read.MaxBytes && heads.TryDequeue(out var at, out var position))
             {
-                if (groups[at].Find(position, read) is not { } record)
+                if (groups[at].Find(position, read, open[at]) is not { } record)
                 {
                     pages[at] = groups[at]
                         .PageWith(groups[at]._index.IsMaintained ? IndexReadResult.Damaged : IndexReadResult.NotReady);
@@ -391,23 +393,30 @@ internal sealed class IndexReads
         }
     }
 
-    // What the query wants of an entry's record; null if the record does not have the entry's index key.
-    private GrainRecord? Find(ReadOnlyMemory<byte> position, IndexRead read)
+    // What the query wants of an entry's record; null if the record does not have the entry's index key. If the open
+    // states are given, it wants nothing of the others.
+    private GrainRecord? Find(ReadOnlyMemory<byte> position, in IndexRead read, HashSet<byte[]>? open)
     {
-        if (read.Wants(IndexReadFlags.PositionsOnly))
+        var isSettled =
+            open is not null && !open.GetAlternateLookup<ReadOnlySpan<byte>>().Contains(IndexRowKeys.OwnerOf(position.Span));
+        if (isSettled || read.Wants(IndexReadFlags.PositionsOnly))
         {
             return default(GrainRecord);
         }
 
-        return
-            RecordRow.Find(_rows, _index.RowOf(IndexRowKeys.GrainKeyOf(position).Span)) is { } record
-            && StateIndexKeys.Find(record.IndexKeys, _index.Id)?.Contains(IndexRowKeys.IndexKeyOf(position).Span)
-                is true
-            ? Wanted(record, IndexRowKeys.GrainKeyOf(position), read) with
-            {
-                IndexKeys = default,
-            }
-            : null;
+        var grainKey = IndexRowKeys.GrainKeyOf(position);
+        if (RecordRow.Find(_rows, _index.RowOf(grainKey.Span)) is not { } record)
+        {
+            return null;
+        }
+
+        var listed = StateIndexKeys.Find(record.IndexKeys, _index.Id) ?? default;
+        if (!listed.Contains(IndexRowKeys.IndexKeyOf(position).Span))
+        {
+            return null;
+        }
+
+        return Wanted(record, grainKey, read) with { IndexKeys = default };
     }
 
     private IndexPage States(IndexRead read, IRowLayout layout)
