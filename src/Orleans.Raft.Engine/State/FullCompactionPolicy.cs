@@ -13,6 +13,11 @@ internal readonly record struct StateFiles(long Bytes, long OldRows, long NewRow
 /// commands free. For what they can't report, such as deletions before a restart, the number of newer rows gives an
 /// estimate. It is used only after the store has been quiet for a while, and less and less often where it proves wrong:
 /// new states look the same as overwritten ones.
+/// <para>
+/// Deletions also cost time. Each change of an indexed value leaves one among the index's entries, where scans step over
+/// it. They are too scattered for <see cref="DeletedKeyRanges"/>, and too small to count as garbage. So a compaction is
+/// also due once recent scans have spent about as much time on deletions as it would take.
+/// </para>
 /// </summary>
 /// <param name="leastBytes">Less garbage than this is left alone.</param>
 internal sealed class FullCompactionPolicy(long leastBytes)
@@ -29,11 +34,20 @@ internal sealed class FullCompactionPolicy(long leastBytes)
     private const int QuietReads = 1000;
     private const int QuietChecks = 18;
 
+    // What a compaction costs, in steps over a deleted row: at least, for each row, and for the bytes of the files.
+    private const long LeastSteps = 250_000;
+    private const int StepsPerRow = 2;
+    private const int BytesPerStep = 64;
+
+    // Each check forgets this part of the steps, so that a trickle of them never adds up to a large compaction.
+    private const int ForgottenPart = 16;
+
     private static readonly TimeSpan FirstDoubt = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan LongestDoubt = TimeSpan.FromHours(6);
     private static readonly TimeSpan LongestDelay = TimeSpan.FromMinutes(4);
 
     private long _freed;
+    private long _steps;
     private int _quietChecks;
     private TimeSpan _restUntil;
     private TimeSpan _doubt;
@@ -81,6 +95,19 @@ internal sealed class FullCompactionPolicy(long leastBytes)
             && room > Math.Min(stepBytes, files.Bytes - Math.Min(_freed, files.Bytes));
     }
 
+    /// <summary>Checks the scans; true if the store is to be compacted now for their sake.</summary>
+    /// <param name="now">A monotonic time.</param>
+    /// <param name="files">Its files.</param>
+    /// <param name="changed">Bytes written and freed since the last check.</param>
+    /// <param name="skipped">Deleted rows that scans have stepped over since the last check.</param>
+    /// <param name="room">Free bytes on the volume, beyond its reserve.</param>
+    public bool SlowsScans(TimeSpan now, StateFiles files, long changed, long skipped, long room)
+    {
+        _steps += skipped - (_steps / ForgottenPart);
+        var cost = LeastSteps + (StepsPerRow * (files.OldRows + files.NewRows)) + (files.Bytes / BytesPerStep);
+        return _steps >= cost && changed < CalmBytes && now >= _restUntil && room > 2 * files.Bytes;
+    }
+
     /// <summary>A compaction has ended.</summary>
     /// <param name="now">A monotonic time.</param>
     /// <param name="duration">How long it took.</param>
@@ -93,6 +120,7 @@ internal sealed class FullCompactionPolicy(long leastBytes)
             ? TimeSpan.Zero
             : TimeSpan.FromTicks(Math.Clamp(4 * _doubt.Ticks, FirstDoubt.Ticks, LongestDoubt.Ticks));
         _freed = 0;
+        _steps = 0;
         _restUntil = now + WorkPause.After(duration);
         _doubtUntil = now + _doubt;
     }

@@ -91,28 +91,38 @@ internal sealed partial class RocksStateStore
             var end = to.IsEmpty ? StateKeys.FirstRow(generation + 1) : RowKey(to);
             var parts = DeletedKeyRanges.Around(_gaps, number, first, end);
             var last = default(byte[]);
-            var skipped = RocksCounters.SkippedDeletions;
             var seeks = 0;
-            foreach (var part in isBackward ? parts.Reverse() : parts)
+            var allSkipped = 0L;
+
+            // The counter is the thread's. While a row is with the caller, other scans raise it, or the thread changes.
+            var counted = RocksCounters.SkippedDeletions;
+            try
             {
-                seeks++;
-                var rows = isBackward
-                    ? ScanStoredBackward(part.From, part.To)
-                    : ScanStored(part.From, part.To, fillsCache: !from.IsEmpty && !_bypassesCache, isBorrowed);
-                foreach (var row in rows)
+                foreach (var part in isBackward ? parts.Reverse() : parts)
                 {
-                    OnReached(row.Key);
-                    yield return row;
+                    seeks++;
+                    var rows = isBackward
+                        ? ScanStoredBackward(part.From, part.To)
+                        : ScanStored(part.From, part.To, fillsCache: !from.IsEmpty && !_bypassesCache, isBorrowed);
+                    foreach (var row in rows)
+                    {
+                        OnReached(row.Key);
+                        yield return row;
+                        counted = RocksCounters.SkippedDeletions;
+                    }
                 }
+
+                OnReached(null);
+            }
+            finally
+            {
+                store._reclaimer.OnSkipped(allSkipped);
             }
 
-            OnReached(null);
-
-            // After a change of threads the count is wrong, which at worst reports a gap that saves nothing.
             void OnReached(byte[]? key)
             {
-                var now = RocksCounters.SkippedDeletions;
-                if (now - skipped >= DeletedKeyRanges.LeastDeletions || seeks > 1)
+                var skipped = RocksCounters.SkippedDeletions - counted;
+                if (skipped >= DeletedKeyRanges.LeastDeletions || seeks > 1)
                 {
                     var (low, high) = isBackward ? (key, last) : (last, key);
                     store._gaps.Report(
@@ -122,8 +132,8 @@ internal sealed partial class RocksStateStore
                     );
                 }
 
+                allSkipped += skipped;
                 last = key;
-                skipped = now;
                 seeks = 0;
             }
         }

@@ -29,6 +29,7 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
     private long _written;
     private long _freed;
     private long _reads;
+    private long _skipped;
     private bool _isStopped;
     private bool _isWorking;
     private TaskCompletionSource? _asked;
@@ -48,6 +49,15 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
 
     /// <summary>A row was read from the database. From any thread.</summary>
     public void OnRead() => Interlocked.Increment(ref _reads);
+
+    /// <summary>A scan has stepped over so many deleted rows. From any thread.</summary>
+    public void OnSkipped(long rows)
+    {
+        if (rows > 0)
+        {
+            Interlocked.Add(ref _skipped, rows);
+        }
+    }
 
     /// <summary>Changes are in the database.</summary>
     public void OnWritten(List<FlushingRows> taken)
@@ -166,9 +176,22 @@ internal sealed class SpaceReclaimer(string path, RocksDb database, DatabaseClos
         var written = Interlocked.Exchange(ref _written, 0);
         var freed = Interlocked.Exchange(ref _freed, 0);
         var reads = Interlocked.Exchange(ref _reads, 0);
-        if (_policy.IsDue(start, files, written, freed, Room, LeastFilesInStep * options.StateFileBytes, reads))
+        var skipped = Interlocked.Exchange(ref _skipped, 0);
+        var room = Room;
+        var slowsScans = _policy.SlowsScans(start, files, written + freed, skipped, room - options.ReserveBytes);
+        var wastesSpace = _policy.IsDue(
+            start,
+            files,
+            written,
+            freed,
+            room,
+            LeastFilesInStep * options.StateFileBytes,
+            reads
+        );
+        if (slowsScans || wastesSpace)
         {
-            database.Compact();
+            // A file that is only moved to the last level keeps its deletions.
+            database.Compact(rewritesAll: slowsScans);
             _policy.OnCompacted(_clock.Elapsed, _clock.Elapsed - start, files.Bytes, ReadFiles().Bytes);
         }
     }

@@ -84,6 +84,58 @@ public sealed class SpaceComesBackTests : IDisposable
         Assert.NotNull(restarted.Get(1, BitConverter.GetBytes(950)));
     }
 
+    [Fact]
+    public async Task Scattered_deletions_are_compacted_away_once_scans_keep_stepping_over_them()
+    {
+        await using var store = RocksStateStore.Open(_directory.Path, _store, Options);
+        var batch = new StateBatch(store, 1);
+        for (var row = 0; row < 22_000; row++)
+        {
+            byte[] key = [(byte)(row >> 8), (byte)row];
+            if (row % 11 == 0)
+            {
+                batch.Put(key, key);
+            }
+            else
+            {
+                batch.Delete(key);
+            }
+        }
+
+        await store.WriteAsync(batch);
+        await store.FlushAsync(default);
+        Assert.Equal(20_000, CountSkipped());
+        await Until.TrueAsync(() => Enumerable.Range(0, 20).Sum(_ => CountSkipped()) == 0, "the deletions are gone");
+
+        long CountSkipped()
+        {
+            using var view = store.OpenView(1);
+            var before = RocksCounters.SkippedDeletions;
+            Assert.Equal(2000, view.Scan(default, default).Count());
+            return RocksCounters.SkippedDeletions - before;
+        }
+    }
+
+    [Theory]
+    [InlineData(5_000_000, 0, 4000 * MiB, true)]
+    [InlineData(1_000_000, 0, 4000 * MiB, false)]
+    [InlineData(5_000_000, 8 * MiB, 4000 * MiB, false)]
+    [InlineData(5_000_000, 0, 1500 * MiB, false)]
+    public void Scans_start_a_compaction_only_if_they_lose_much_time_and_the_store_is_calm_and_has_room(
+        long skipped,
+        long changed,
+        long room,
+        bool isDue
+    )
+    {
+        var policy = new FullCompactionPolicy(32 * MiB);
+        var files = new StateFiles(1000 * MiB, OldRows: 1_000_000, NewRows: 0);
+        var checks = Enumerable
+            .Range(0, 1000)
+            .Select(_ => policy.SlowsScans(TimeSpan.Zero, files, changed, skipped, room));
+        Assert.Equal(isDue, checks.Contains(true));
+    }
+
     [SkippableFact]
     public async Task Deleted_rows_are_compacted_away_on_a_volume_without_room_for_a_copy_of_the_others()
     {
