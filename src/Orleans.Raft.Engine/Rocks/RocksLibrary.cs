@@ -84,6 +84,7 @@ internal static unsafe partial class RocksLibrary
     );
 
     [LibraryImport(Name)]
+    [SuppressGCTransition]
     public static partial byte* rocksdb_pinnableslice_value(nint slice, out nint length);
 
     [LibraryImport(Name)]
@@ -166,6 +167,7 @@ internal static unsafe partial class RocksLibrary
     public static partial void rocksdb_iter_destroy(nint iterator);
 
     [LibraryImport(Name)]
+    [SuppressGCTransition]
     public static partial byte rocksdb_iter_valid(nint iterator);
 
     [LibraryImport(Name)]
@@ -181,9 +183,11 @@ internal static unsafe partial class RocksLibrary
     public static partial void rocksdb_iter_prev(nint iterator);
 
     [LibraryImport(Name)]
+    [SuppressGCTransition]
     public static partial byte* rocksdb_iter_key(nint iterator, out nint length);
 
     [LibraryImport(Name)]
+    [SuppressGCTransition]
     public static partial byte* rocksdb_iter_value(nint iterator, out nint length);
 
     [LibraryImport(Name)]
@@ -460,6 +464,7 @@ internal static unsafe partial class RocksLibrary
     public static partial nint rocksdb_perfcontext_create();
 
     [LibraryImport(Name)]
+    [SuppressGCTransition]
     public static partial long rocksdb_perfcontext_metric(nint counters, int number);
 
     [LibraryImport(Name)]

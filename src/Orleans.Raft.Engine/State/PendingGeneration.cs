@@ -140,12 +140,9 @@ internal sealed class PendingGeneration
         var all = Array.ConvertAll(generations, generation => find(generation));
 
         // Nothing else holds two of these locks, and all callers take them in the same order.
-        var gates = all.Zip(generations)
-            .OrderBy(static one => one.Second)
-            .Select(static one => one.First)
-            .OfType<PendingGeneration>()
-            .ToArray();
-        Array.ForEach(gates, static one => one._gate.Enter());
+        var ordered = (PendingGeneration?[])all.Clone();
+        Array.Sort((long[])generations.Clone(), ordered);
+        Array.ForEach(ordered, static one => one?._gate.Enter());
         try
         {
             snapshot = database.CreateSnapshot();
@@ -155,7 +152,7 @@ internal sealed class PendingGeneration
         }
         finally
         {
-            Array.ForEach(gates, static one => one._gate.Exit());
+            Array.ForEach(ordered, static one => one?._gate.Exit());
         }
     }
 }

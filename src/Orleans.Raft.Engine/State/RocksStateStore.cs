@@ -185,24 +185,17 @@ internal sealed partial class RocksStateStore
         var number = _gaps.Number;
         var pending = PendingGeneration.Capture(generations, _overlay.Find, _database, out var snapshot);
         var options = new RocksReadOptions(isCachedOnly ? ReadTier.Cache : ReadTier.All, snapshot);
-        return
-        [
-            .. generations.Select(
-                (generation, at) =>
-                    new RocksView(
-                        this,
-                        generation,
-                        snapshot,
-                        options,
-                        pending[at],
-                        number,
-                        at == generations.Length - 1 ? use : null
-                    )
-                    {
-                        IsCachedOnly = isCachedOnly,
-                    }
-            ),
-        ];
+        var views = new IStateView[generations.Length];
+        for (var at = 0; at < views.Length; at++)
+        {
+            DatabaseCloseGuard.Use? held = at == views.Length - 1 ? use : null;
+            views[at] = new RocksView(this, generations[at], snapshot, options, pending[at], number, held)
+            {
+                IsCachedOnly = isCachedOnly,
+            };
+        }
+
+        return views;
     }
 
     private RocksView OpenView(long generation, bool isBrief)

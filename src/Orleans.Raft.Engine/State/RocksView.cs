@@ -9,7 +9,7 @@ internal sealed partial class RocksStateStore
     // same snapshot after this many bytes, or this long.
     private const int IteratorBytes = 4 << 20;
     private const int CachedScanBytes = 256 << 10;
-    private static readonly TimeSpan IteratorAge = TimeSpan.FromSeconds(5);
+    private const int IteratorMilliseconds = 5000;
 
     /// <summary>A generation at one moment. Holds the database open until it is disposed.</summary>
     /// <param name="store">The store.</param>
@@ -175,6 +175,9 @@ internal sealed partial class RocksStateStore
             {
                 using var iterator = store._database.NewIterator(reading);
                 var began = Stopwatch.GetTimestamp();
+
+                // A coarse clock, because it is read for each row.
+                var renewAt = Environment.TickCount64 + IteratorMilliseconds;
                 var bytes = 0L;
                 var start = next;
                 var last = default(byte[]);
@@ -182,7 +185,7 @@ internal sealed partial class RocksStateStore
                 store._slowReads.OnRead(began);
                 for (next = null; iterator.IsValid; iterator.Next())
                 {
-                    if (bytes >= limit || (bytes > 0 && Stopwatch.GetElapsedTime(began) >= IteratorAge))
+                    if (bytes >= limit || (bytes > 0 && Environment.TickCount64 >= renewAt))
                     {
                         next = iterator.Key.ToArray();
                         break;
@@ -208,7 +211,10 @@ internal sealed partial class RocksStateStore
 
         private byte[]? GetCached(ReadOnlySpan<byte> key)
         {
-            var row = store._database.Get(RowKey(key.ToArray()), options);
+            var length = StateKeys.PrefixSize + key.Length;
+            var whole = key.Length <= ShortKey ? stackalloc byte[length] : new byte[length];
+            StateKeys.WriteRow(whole, generation, key);
+            var row = store._database.Get(whole, options);
             store._cache.OnLookup(hasReadFile: false);
             store._reclaimer.OnRead();
             return row;

@@ -71,13 +71,10 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
             var probes = await Join(own, isShort ? ended.Task : Task.CompletedTask)
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
-            var isConfirmed = await Task.WhenAll(own.Select(one => probes[one.Replica]))
+            var isConfirmed = await Task.WhenAll(own.ConvertAll(one => probes[one.Replica]))
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
-            var confirmed = own.Where((_, at) => isConfirmed[at])
-                .Select(static one => (one.At, one.Replica, Rows: one.Replica.WholeRows!))
-                .Where(static one => one.Rows is not null)
-                .ToArray();
+            var confirmed = Confirmed(own, isConfirmed);
             var rows = Array.ConvertAll(confirmed, static one => one.Rows);
             var reading = StartAsync(rows, query, isShort);
             var hasEnded = await reading
@@ -88,9 +85,10 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
             // Rows are deleted only after they have ceased to be current. So the check comes after the reads.
             if (hasEnded && Array.TrueForAll(confirmed, static one => one.Replica.WholeRows == one.Rows))
             {
-                foreach (var (one, answer) in confirmed.Zip(await reading.ConfigureAwait(false)))
+                var found = await reading.ConfigureAwait(false);
+                for (var at = 0; at < found.Length; at++)
                 {
-                    answers[one.At] = answer;
+                    answers[confirmed[at].At] = found[at];
                 }
             }
 
@@ -101,6 +99,20 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
             Interlocked.Decrement(ref _open);
             ended.SetResult();
         }
+    }
+
+    private static (int At, Replica Replica, GenerationRows Rows)[] Confirmed(List<OwnReplica> own, bool[] isConfirmed)
+    {
+        var confirmed = new List<(int, Replica, GenerationRows)>(own.Count);
+        for (var at = 0; at < own.Count; at++)
+        {
+            if (isConfirmed[at] && own[at].Replica.WholeRows is { } rows)
+            {
+                confirmed.Add((own[at].At, own[at].Replica, rows));
+            }
+        }
+
+        return [.. confirmed];
     }
 
     // The result is empty if the store can't answer.
@@ -161,9 +173,9 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
     private List<OwnReplica> Find(IReadOnlyList<RaftGroupId> groups)
     {
         var own = new List<OwnReplica>(groups.Count);
-        foreach (var (at, id) in groups.Index())
+        for (var at = 0; at < groups.Count; at++)
         {
-            if (raft.TryFind(id, out var group) && MayServe(group) && group.Replica is { } replica)
+            if (raft.TryFind(groups[at], out var group) && MayServe(group) && group.Replica is { } replica)
             {
                 own.Add(new OwnReplica(at, group, replica));
             }

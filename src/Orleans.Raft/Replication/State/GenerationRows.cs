@@ -11,6 +11,9 @@ internal sealed class GenerationRows(
     IStateView? view = null
 ) : IStateReader, IRowsOfGeneration
 {
+    // Longer keys are put together on the heap.
+    private const int ShortKey = 256;
+
     /// <inheritdoc/>
     public long Generation => generation;
 
@@ -50,7 +53,13 @@ internal sealed class GenerationRows(
         );
         try
         {
-            return query([.. all.Select((rows, at) => rows.In(views[at], steady[at]))]);
+            var then = new GenerationRows[all.Length];
+            for (var at = 0; at < all.Length; at++)
+            {
+                then[at] = all[at].In(views[at], steady[at]);
+            }
+
+            return query(then);
         }
         finally
         {
@@ -67,10 +76,17 @@ internal sealed class GenerationRows(
     public T AsOf<T>(QueryView held, Func<GenerationRows, T> query) => held.Use(then => query(In(then)));
 
     /// <inheritdoc/>
-    public byte[]? Get(ReadOnlySpan<byte> key) =>
-        Known is { } known && key.SequenceEqual(known.Key) ? known.Value
-        : view is null ? store.Get(generation, StateKeys.OfUser(key))
-        : view.Get(StateKeys.OfUser(key));
+    public byte[]? Get(ReadOnlySpan<byte> key)
+    {
+        if (Known is { } known && key.SequenceEqual(known.Key))
+        {
+            return known.Value;
+        }
+
+        var stored = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
+        StateKeys.WriteUser(stored, key);
+        return view is null ? store.Get(generation, stored) : view.Get(stored);
+    }
 
     /// <inheritdoc/>
     public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from) => Scan(from, default);

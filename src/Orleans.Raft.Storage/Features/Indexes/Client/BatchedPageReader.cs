@@ -61,20 +61,28 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
     )
     {
         var pages = new IndexPage?[groups.Length];
-        await Task.WhenAll(Plan(groups).Select(share => ReadShareAsync(share.Silo, share.Groups)));
+        var shares = Plan(groups);
+        await Task.WhenAll(shares.ConvertAll(share => ReadShareAsync(share.Silo, share.Groups)));
         return pages;
 
         async Task ReadShareAsync(string silo, int[] share)
         {
-            var ids = Array.ConvertAll(share, at => groups[at].Id);
-            var read = readOf(share.Sum(at => groups[at].Slots)) with { MaxBytes = MaxBytes };
+            var ids = new RaftGroupId[share.Length];
+            var slots = 0;
+            for (var at = 0; at < share.Length; at++)
+            {
+                ids[at] = groups[share[at]].Id;
+                slots += groups[share[at]].Slots;
+            }
+
+            var read = readOf(slots) with { MaxBytes = MaxBytes };
             var found =
                 silo == raft.Silo
                     ? await ReadHereAsync(ids, read, cancellationToken)
                     : await AskAsync(silo, ids, read).WaitAsync(cancellationToken);
-            foreach (var (at, page) in share.Zip(found))
+            for (var at = 0; at < found.Length; at++)
             {
-                pages[at] = page;
+                pages[share[at]] = found[at];
             }
         }
     }
@@ -118,11 +126,11 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
     // The groups are given by their places in the list.
     private List<(string Silo, int[] Groups)> Plan((RaftGroupId Id, int Slots)[] groups)
     {
-        var own = new List<int>();
+        var own = new List<int>(groups.Length);
         var others = new List<(string, int)>();
-        foreach (var (at, (id, _)) in groups.Index())
+        for (var at = 0; at < groups.Length; at++)
         {
-            if (!raft.TryFind(id, out var group))
+            if (!raft.TryFind(groups[at].Id, out var group))
             {
                 continue;
             }
@@ -130,15 +138,22 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
             if (MultiGroupReads.MayServe(group))
             {
                 own.Add(at);
+                continue;
             }
-            else
+
+            foreach (var silo in group.Members.Where(MayServe).Select(static member => member.Silo).Distinct())
             {
-                others.AddRange(group.Members.Where(MayServe).Select(member => (member.Silo, at)).Distinct());
+                others.Add((silo, at));
             }
         }
 
-        var shares = Divide(others, Platform.Current.Random);
-        return own.Count > 1 ? [.. shares, (raft.Silo, own.ToArray())] : shares;
+        var shares = others.Count > 0 ? Divide(others, Platform.Current.Random) : [];
+        if (own.Count > 1)
+        {
+            shares.Add((raft.Silo, own.ToArray()));
+        }
+
+        return shares;
 
         bool MayServe(GroupMember member) =>
             !member.IsLeaving && member.Silo != raft.Silo && raft.Peers.IsAlive(member.Silo);

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
@@ -42,16 +43,7 @@ internal sealed class IndexScan(
     private const int ManyPending = 64;
 
     private readonly PriorityQueue<(RaftGroupId, IndexedRecord), ReadOnlyMemory<byte>> _entries = new(read.Order);
-    private readonly PriorityQueue<Cursor, ReadOnlyMemory<byte>> _cursors = new(
-        owners
-            .PartsOf(SlotMap.All)
-            .Where(part =>
-                only?.Any(some => some.First <= part.Slots.Last && part.Slots.First <= some.Last) is not false
-            )
-            .Select(static part => (new Cursor(part.Group, part.Slots, default), ReadOnlyMemory<byte>.Empty)),
-        read.Order
-    );
-
+    private readonly PriorityQueue<Cursor, ReadOnlyMemory<byte>> _cursors = FirstCursors(owners, only, read);
     private readonly Lock _gate = new();
 
     // Null unless it reads totals. The groups' pages arrive on any thread, and are added under the lock.
@@ -126,6 +118,44 @@ internal sealed class IndexScan(
         return _needsStates ? null : _totals;
     }
 
+    private static PriorityQueue<Cursor, ReadOnlyMemory<byte>> FirstCursors(
+        SlotOwners owners,
+        SlotRange[]? only,
+        IndexRead read
+    )
+    {
+        var parts = owners.PartsOf(SlotMap.All);
+        var cursors = new PriorityQueue<Cursor, ReadOnlyMemory<byte>>(parts.Count, read.Order);
+        foreach (var (group, slots) in parts)
+        {
+            if (only is null || Array.Exists(only, some => some.First <= slots.Last && slots.First <= some.Last))
+            {
+                cursors.Enqueue(new Cursor(group, slots, default), ReadOnlyMemory<byte>.Empty);
+            }
+        }
+
+        return cursors;
+    }
+
+    // Cuts cursors that are in order into those of each position.
+    private static List<Cursor[]> ByPosition(ReadOnlySpan<Cursor> cursors)
+    {
+        var runs = new List<Cursor[]>();
+        while (!cursors.IsEmpty)
+        {
+            var length = 1;
+            while (length < cursors.Length && cursors[length].Position.Span.SequenceEqual(cursors[0].Position.Span))
+            {
+                length++;
+            }
+
+            runs.Add(cursors[..length].ToArray());
+            cursors = cursors[length..];
+        }
+
+        return runs;
+    }
+
     // The cursors that may have an entry before the first known one.
     private List<Cursor>? TakeDue()
     {
@@ -143,14 +173,18 @@ internal sealed class IndexScan(
     private async Task<long> FillAsync(List<Cursor> cursors, int wanted, CancellationToken cancellationToken)
     {
         var count = 0L;
-        var alike = cursors.GroupBy(static cursor => cursor.Position.ToArray(), KeyComparer.Instance);
-        foreach (var some in alike.Chunk(Parallelism))
+        var runs = ByPosition(CollectionsMarshal.AsSpan(cursors));
+        for (var first = 0; first < runs.Count; first += Parallelism)
         {
-            var pages = await Task.WhenAll(some.Select(same => ReadAsync([.. same], wanted, cancellationToken)));
-            foreach (var (cursor, page) in some.Zip(pages).SelectMany(static pair => pair.First.Zip(pair.Second)))
+            var some = runs.Slice(first, Math.Min(Parallelism, runs.Count - first));
+            var pages = await Task.WhenAll(some.ConvertAll(run => ReadAsync(run, wanted, cancellationToken)));
+            for (var run = 0; run < some.Count; run++)
             {
-                await TakeAsync(cursor, page!, cancellationToken);
-                count += page!.Count;
+                for (var at = 0; at < some[run].Length; at++)
+                {
+                    await TakeAsync(some[run][at], pages[run][at]!, cancellationToken);
+                    count += pages[run][at]!.Count;
+                }
             }
         }
 
@@ -169,11 +203,19 @@ internal sealed class IndexScan(
                     ReadOf,
                     cancellationToken
                 );
-        foreach (
-            var some in Enumerable.Range(0, pages.Length).Where(at => !cursors[at].Takes(pages[at])).Chunk(Parallelism)
-        )
+        var alone = new List<Task>();
+        for (var at = 0; at < cursors.Length; at++)
         {
-            await Task.WhenAll(some.Select(ReadOneAsync));
+            if (!cursors[at].Takes(pages[at]))
+            {
+                alone.Add(ReadOneAsync(at));
+            }
+
+            if (alone.Count == Parallelism || at == cursors.Length - 1)
+            {
+                await Task.WhenAll(alone);
+                alone.Clear();
+            }
         }
 
         return pages;
@@ -242,6 +284,11 @@ internal sealed class IndexScan(
     private async Task AddAsync(RaftGroupId group, IndexPage page, CancellationToken cancellationToken)
     {
         Add(totals => totals.Add(page.Totals));
+        if (page.Pending.Count == 0)
+        {
+            return;
+        }
+
         var ranges = read.Ranges();
         foreach (var some in page.Pending.Chunk(Parallelism))
         {
@@ -283,7 +330,7 @@ internal sealed class IndexScan(
         return stored is null ? default : declared.CommittedListOf(record.GrainId, stored);
     }
 
-    private async Task TakeAsync(Cursor cursor, IndexPage page, CancellationToken cancellationToken)
+    private async ValueTask TakeAsync(Cursor cursor, IndexPage page, CancellationToken cancellationToken)
     {
         _needsStates |= page.Result is IndexReadResult.NeedsStates;
         if (_needsStates)
@@ -344,7 +391,12 @@ internal sealed class IndexScan(
             }
         }
 
-        var ranges = page.Pending.Count > 0 ? RestOf(cursor).Ranges() : [];
+        if (page.Pending.Count == 0)
+        {
+            return;
+        }
+
+        var ranges = RestOf(cursor).Ranges();
         foreach (var pending in page.Pending)
         {
             foreach (var indexKey in await EvaluateAsync(group, pending, cancellationToken))

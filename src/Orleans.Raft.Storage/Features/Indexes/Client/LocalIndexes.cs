@@ -84,8 +84,18 @@ internal sealed class LocalIndexes
     public LocalIndex[]? Of(GrainType type, string stateName) =>
         _byState.Count > 0 && _byState.TryGetValue((type, stateName), out var indexes) ? indexes : null;
 
-    public LocalIndex? Find(string name, int version) =>
-        All.FirstOrDefault(index => index.Stored.Version == version && index.Stored.Name == name);
+    public LocalIndex? Find(string name, int version)
+    {
+        foreach (var index in All)
+        {
+            if (index.Stored.Version == version && index.Stored.Name == name)
+            {
+                return index;
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>The <see cref="StateIndexKeys"/> of a state, without those of <see cref="WithWriteTimeAsync"/>.</summary>
     /// <param name="indexes">The state's indexes.</param>

@@ -73,14 +73,10 @@ internal sealed class IndexReads
     public static IndexPage?[] ReadTogether(GenerationRows[] groups, IndexRead read)
     {
         var pages = new IndexPage?[groups.Length];
-        var ready = new List<(int At, IndexReads Reads)>();
-        foreach (var (at, rows) in groups.Index())
+        var ready = new List<(int At, IndexReads Reads)>(groups.Length);
+        for (var at = 0; at < groups.Length; at++)
         {
-            (var reads, pages[at]) =
-                rows.StableRows?.Find(read.Index) is (SlotRange owned, StoredIndex index)
-                    ? Open(new(rows, owned, index), read)
-                : rows.Get(GroupConstants.Key) is { } facts ? Open(rows, GroupConstants.Decode(facts), read)
-                : default;
+            (var reads, pages[at]) = OpenByItsRows(groups[at], read);
             if (reads is not null)
             {
                 ready.Add((at, reads));
@@ -93,12 +89,24 @@ internal sealed class IndexReads
             return pages;
         }
 
-        foreach (var ((at, _), page) in ready.Zip(Entries([.. ready.Select(static one => one.Reads)], read)))
+        var found = Entries([.. ready.ConvertAll(static one => one.Reads)], read);
+        for (var place = 0; place < found.Length; place++)
         {
-            pages[at] = page with { Pending = pages[at]!.Pending };
+            var at = ready[place].At;
+            pages[at] = found[place] with { Pending = pages[at]!.Pending };
         }
 
         return pages;
+    }
+
+    private static (IndexReads? Reads, IndexPage? Page) OpenByItsRows(GenerationRows rows, IndexRead read)
+    {
+        if (rows.StableRows?.Find(read.Index) is (SlotRange owned, StoredIndex index))
+        {
+            return Open(new(rows, owned, index), read);
+        }
+
+        return rows.Get(GroupConstants.Key) is { } facts ? Open(rows, GroupConstants.Decode(facts), read) : default;
     }
 
     // Groups have about the same share of a range. So if one has too many entries, the others are not tried.
@@ -161,7 +169,9 @@ internal sealed class IndexReads
             return Array.ConvertAll(groups, group => group.Count(group.Positions(ranges, read), most));
         }
 
-        var open = Array.ConvertAll(groups, group => read.Wants(IndexReadFlags.OnlyOpenStates) ? group.FindOpen(read) : null);
+        var open = Array.ConvertAll(groups, group =>
+            read.Wants(IndexReadFlags.OnlyOpenStates) ? group.FindOpen(read) : null
+        );
         var scans = Array.ConvertAll(groups, group => group.Positions(ranges, read).GetEnumerator());
         var records = Array.ConvertAll(groups, static _ => new List<IndexedRecord>());
         var pages = Array.ConvertAll(groups, static group => new IndexPage(IndexReadResult.Done, group._owned));
@@ -202,7 +212,12 @@ internal sealed class IndexReads
             pages[unfinished] = pages[unfinished] with { Next = next };
         }
 
-        return [.. pages.Zip(records, static (page, own) => page with { Records = own, Count = own.Count })];
+        for (var at = 0; at < groups.Length; at++)
+        {
+            pages[at] = pages[at] with { Records = records[at], Count = records[at].Count };
+        }
+
+        return pages;
 
         void Advance(int group)
         {
@@ -398,7 +413,8 @@ internal sealed class IndexReads
     private GrainRecord? Find(ReadOnlyMemory<byte> position, in IndexRead read, HashSet<byte[]>? open)
     {
         var isSettled =
-            open is not null && !open.GetAlternateLookup<ReadOnlySpan<byte>>().Contains(IndexRowKeys.OwnerOf(position.Span));
+            open is not null
+            && !open.GetAlternateLookup<ReadOnlySpan<byte>>().Contains(IndexRowKeys.OwnerOf(position.Span));
         if (isSettled || read.Wants(IndexReadFlags.PositionsOnly))
         {
             return default(GrainRecord);
@@ -416,7 +432,10 @@ internal sealed class IndexReads
             return null;
         }
 
-        return Wanted(record, grainKey, read) with { IndexKeys = default };
+        return Wanted(record, grainKey, read) with
+        {
+            IndexKeys = default,
+        };
     }
 
     private IndexPage States(IndexRead read, IRowLayout layout)

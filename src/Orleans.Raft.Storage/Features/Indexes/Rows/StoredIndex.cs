@@ -192,7 +192,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     public bool Covers(ReadOnlySpan<byte> recordKey) => recordKey.StartsWith(States);
 
     /// <summary>The key of the row of a grain's record.</summary>
-    public byte[] RowOf(ReadOnlySpan<byte> grainKey) => RecordRow.KeyOf([.. States, .. grainKey]);
+    public byte[] RowOf(ReadOnlySpan<byte> grainKey) => RecordRow.KeyOf(States, grainKey);
 
     /// <summary>The grain's key in the key of such a row.</summary>
     public ReadOnlyMemory<byte> GrainKeyOf(byte[] rowKey) => RecordRow.RecordKeyOf(rowKey)[States.Length..];

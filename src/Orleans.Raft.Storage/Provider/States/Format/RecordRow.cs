@@ -22,6 +22,10 @@ internal static class RecordRow
     /// <summary>Key of a record's row.</summary>
     public static byte[] KeyOf(ReadOnlySpan<byte> recordKey) => [RecordPrefix, .. recordKey];
 
+    /// <summary>The same for a record's key in two parts: grain type with state name, and the grain's key.</summary>
+    public static byte[] KeyOf(ReadOnlySpan<byte> kind, ReadOnlySpan<byte> grainKey) =>
+        [RecordPrefix, .. kind, .. grainKey];
+
     /// <summary>Whether a row is a record's.</summary>
     public static bool IsRecord(ReadOnlySpan<byte> rowKey) => rowKey[0] == RecordPrefix;
 
