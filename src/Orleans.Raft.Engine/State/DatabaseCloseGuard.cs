@@ -33,7 +33,10 @@ internal sealed class DatabaseCloseGuard(string what)
         lock (_lock)
         {
             _users--;
-            Monitor.PulseAll(_lock);
+            if (_isClosed)
+            {
+                Monitor.PulseAll(_lock);
+            }
         }
     }
 

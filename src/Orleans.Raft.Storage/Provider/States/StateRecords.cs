@@ -50,6 +50,21 @@ internal sealed class StateRecords(GroupRouter router, StateSerializers serializ
             return null;
         }
 
+        return await OpenAsync(group, new(grainId, stateName), record, options, cancellationToken);
+    }
+
+    /// <summary>Checks and unpacks the record of a grain's state.</summary>
+    /// <inheritdoc cref="ToRecordAsync" path="/exception"/>
+    public async ValueTask<RaftStateRecord> OpenAsync(
+        RaftGroupId group,
+        RaftStateId id,
+        GrainRecord record,
+        RaftReadOptions options,
+        CancellationToken cancellationToken
+    )
+    {
+        var grainId = id.GrainId;
+        var stateName = id.StateName;
         await serializers.Gate.PassAsync(cancellationToken);
         if (record.Open(out var plain) is { } damage)
         {

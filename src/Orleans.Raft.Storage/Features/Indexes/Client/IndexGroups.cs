@@ -112,19 +112,30 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
 
     /// <summary>A state of an index, as callers and selectors get it.</summary>
     /// <exception cref="RaftException">It is damaged, or its serializer could not be found out.</exception>
-    public async ValueTask<RaftStateRecord> StateOfAsync(
+    public ValueTask<RaftStateRecord> StateOfAsync(
         RaftGroupId group,
         StoredIndex index,
         ReadOnlyMemory<byte> grainKey,
         GrainRecord record,
         CancellationToken cancellationToken
+    )
+    {
+        RecordKey.TryParse([.. index.States, .. grainKey.Span], out var grain, out var stateName);
+        return StateOfAsync(group, index, new RaftStateId(grain, stateName), record, cancellationToken);
+    }
+
+    /// <summary>The same for a caller that knows which state it is.</summary>
+    /// <exception cref="RaftException">It is damaged, or its serializer could not be found out.</exception>
+    public ValueTask<RaftStateRecord> StateOfAsync(
+        RaftGroupId group,
+        StoredIndex index,
+        RaftStateId id,
+        GrainRecord record,
+        CancellationToken cancellationToken
     ) =>
-        await records.ToRecordAsync(
-            group,
-            new KeyedRecord((byte[])[.. index.States, .. grainKey.Span], record),
-            RaftReadOptions.Linearizable,
-            cancellationToken
-        ) ?? throw new RaftException($"Index '{index.Name}' is on a grain type that provider '{provider}' reserves.");
+        FamilyMetadata.IsMetadata(id.GrainId)
+            ? throw new RaftException($"Index '{index.Name}' is on a grain type that provider '{provider}' reserves.")
+            : records.OpenAsync(group, id, record, RaftReadOptions.Linearizable, cancellationToken);
 
     /// <inheritdoc cref="StateRecords.ReadAsync"/>
     public Task<RaftStateRecord?> ReadAsync(RaftStateId id, CancellationToken cancellationToken) =>

@@ -17,6 +17,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
 {
     // A page of large states ends early.
     private const int MaxPageBytes = 16 << 20;
+    private const int UsualPageSize = 64;
     private const int CountedRows = 16_384;
 
     // A new cluster builds its indexes just after its start, and its first queries should not fail for that.
@@ -71,11 +72,12 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             );
         }
 
+        RecordKey.TryParse(index.States, out var kind, out var stateName);
         return await WhenReadyAsync(index, local, read, query.OnlyValue, ReadPageAsync, cancellationToken);
 
         async Task<IndexHits> ReadPageAsync(IndexScan scan)
         {
-            var hits = new List<IndexHit>();
+            var hits = new List<IndexHit>(Math.Min(size, UsualPageSize));
             var settled = query.IsTransactional ? new Dictionary<GrainId, RaftStateRecord?>() : null;
             var bytes = 0L;
             var last = ReadOnlyMemory<byte>.Empty;
@@ -92,15 +94,20 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                 last = entry.Position;
                 bytes += entry.Record.PageBytes;
                 var indexKey = IndexRowKeys.IndexKeyOf(last)[1..];
-                var grainKey = IndexRowKeys.GrainKeyOf(last);
+                var grain = GrainId.Create(kind.Type, new IdSpan(IndexRowKeys.GrainKeyOf(last).ToArray()));
                 if (!query.NeedsPayloads || (read.Wants(IndexReadFlags.OnlyOpenStates) && !entry.HasRecord))
                 {
-                    var grain = IndexGroups.GrainOf(index, grainKey.Span);
                     hits.Add(new(indexKey, new RaftStateRecord(grain, "", serializerId: default, payload: default)));
                     continue;
                 }
 
-                var record = await groups.StateOfAsync(group, index, grainKey, entry.Record, cancellationToken);
+                var record = await groups.StateOfAsync(
+                    group,
+                    index,
+                    new RaftStateId(grain, stateName),
+                    entry.Record,
+                    cancellationToken
+                );
                 if (
                     await SelectAsync(query, local?.Declared, new(indexKey, record), settled, cancellationToken) is
                     { } hit
