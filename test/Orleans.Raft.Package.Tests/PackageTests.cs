@@ -51,7 +51,7 @@ public sealed partial class PackageTests
         Assert.Superset(papers.Append("lib/net11.0/Orleans.Raft.Storage.xml").ToHashSet(), storage);
         Assert.True(File.Exists(Path.Combine(workshop.Home, "made", "Orleans.Raft.Storage.0.8.0.snupkg")));
         Assert.Equal("[10.3.1, 11.0.0)", raftNeeds["Microsoft.Orleans.Server"]);
-        var (_, engineNeeds) = Read(workshop, "Orleans.Raft.Engine.0.7.0.nupkg");
+        var (_, engineNeeds) = Read(workshop, "Orleans.Raft.Engine.0.8.0.nupkg");
         Assert.EndsWith(")", engineNeeds["RocksDB"], StringComparison.Ordinal);
 
         Assert.Equal(
