@@ -119,8 +119,8 @@ public sealed class RaftQuery<TState>
 
     /// <summary>
     /// Leaves out the first results, as for a numbered page. It reads no states for them, unless a condition needs
-    /// them or they are transactional, but its cost grows with their number. It applies after all conditions and
-    /// <see cref="Reverse"/>, and not again to a page that is asked for with a token.
+    /// them or they have a recent transaction, but its cost grows with their number. It applies after all conditions
+    /// and <see cref="Reverse"/>, and not again to a page that is asked for with a token.
     /// </summary>
     /// <param name="count">0 or more.</param>
     /// <exception cref="ArgumentOutOfRangeException">The count is negative.</exception>
