@@ -146,7 +146,7 @@ internal sealed class GroupRestore(
         Task OnWritten(long written)
         {
             count = written;
-            progress?.Report(new(written, 0, $"Restoring the lost {part.Kind} of '{part.Name}'."));
+            progress?.Report(new(written, 0, $"Restoring the lost {part.Kind} of '{part.Name}': {written} so far."));
             return Task.CompletedTask;
         }
     }

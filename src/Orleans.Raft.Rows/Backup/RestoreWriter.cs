@@ -93,7 +93,7 @@ internal sealed class RestoreWriter(
             var left = new RemainingTimeEstimator(silo.Time);
             var (window, sorted) = await windows.SortNextAsync(
                 before + done == start.Records ? start.Window : null,
-                count => Report(count, $"Sorting the {part.Kind} of '{part.Name}'.", left)
+                count => ReportSorted(count, left)
             );
             await RestoreAsync(sorted, window.Written, count =>
                 new(before + done, start.History) { Window = window with { Written = count } }
@@ -139,6 +139,16 @@ internal sealed class RestoreWriter(
 
                 Report(written, $"Restoring the {part.Kind} of '{part.Name}'.", _left);
             }
+        }
+
+        // It has no total, because the same records are counted again when they are written.
+        void ReportSorted(long count, RemainingTimeEstimator left)
+        {
+            OwnIn(silo.MetadataStore.Known);
+            count += listed + done;
+            progress?.Report(
+                new(count, 0, $"Sorting the {part.Kind} of '{part.Name}'.") { TimeLeft = left.After(count, _total) }
+            );
         }
 
         void Report(long count, string message, RemainingTimeEstimator? left)
