@@ -44,12 +44,3 @@ internal sealed class MemoryStateGrain([PersistentState("state", "memory")] IPer
 [GrainType("raft-state")]
 internal sealed class RaftStateGrain([PersistentState("state", "raft")] IPersistentState<BenchmarkState> state)
     : StateGrain(state);
-
-/// <summary>No state at all: what the grain call itself costs.</summary>
-[GrainType("no-state")]
-internal sealed class StatelessGrain : Grain, IStateGrain
-{
-    public Task WriteAsync() => Task.CompletedTask;
-
-    public Task ReadAsync() => Task.CompletedTask;
-}

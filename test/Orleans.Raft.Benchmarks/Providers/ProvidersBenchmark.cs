@@ -8,8 +8,8 @@ using Orleans.Raft.Benchmarks.Silos;
 namespace Orleans.Raft.Benchmarks.Providers;
 
 /// <summary>
-/// The comparison of the README: the same grain over Orleans' providers, etcd and Raft, and beside them what people
-/// build on DotNext, all on one machine and one disk, in rounds that go through all of them.
+/// The comparison of the README: the same grain over Orleans' providers, etcd and Raft, all on one machine and one
+/// disk, in rounds that go through all of them.
 /// </summary>
 internal sealed class ProvidersBenchmark : IBenchmark
 {
@@ -39,7 +39,7 @@ internal sealed class ProvidersBenchmark : IBenchmark
     public string Name => "providers";
 
     public string Description =>
-        "Writes and reads with memory, Redis, PostgreSQL, DotNext, etcd and Raft in one run "
+        "Writes and reads with memory, Redis, PostgreSQL, etcd and Raft in one run "
         + "[--only raft,raft-placed,raft-64,raft-256,redis-synced] [--calls writes|reads] "
         + "[--callers 1,64,256] [--groups 16] [--processes] [--warm-up 30] [--counts] [--types]";
 
@@ -75,12 +75,6 @@ internal sealed class ProvidersBenchmark : IBenchmark
                                 : new ProcessStore(store.Name, store.Durability, store.GrainType, processes)
                     )
             );
-
-            // DotNext's members run in this process and without a proxy, so they compare only with silos that do too.
-            if (IsWanted("dotnext") && processes is null && Links.RoundTrips.Length == 0)
-            {
-                stores.Add(await DotNextStore.StartAsync(Path.Combine(data, "dotnext")));
-            }
 
             var loads = LoadsOf(stores, arguments);
             await WarmUpAsync(loads, WarmUp.LeastOf(arguments));
