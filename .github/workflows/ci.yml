@@ -59,6 +59,13 @@ jobs:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
 
+      # The upgrade tests build the latest release, with the program that these files make up.
+      - if: matrix.parts == 'alone'
+        uses: actions/cache@v5
+        with:
+          path: /tmp/orleans-raft-releases
+          key: releases-${{ hashFiles('global.json', 'test/ReleaseSilo/*.cs*', 'test/ClusteringSilo/StorageCaller.cs', 'test/*/LoopbackPorts.cs', 'test/*/Upgrade/Release.cs') }}
+
       - run: bash .ci/run ${{ matrix.parts }}
 
       - &results

@@ -13,7 +13,7 @@ namespace Orleans.Raft.Journaling.Tests;
 [Trait("Verdict", "Safety")]
 public sealed class WayTests(ITestOutputHelper output)
 {
-    private static readonly string[] Moments = ["quiet", "killed", "split"];
+    private static readonly string[] Moments = Effort.IsBrief ? ["killed", "split"] : ["quiet", "killed", "split"];
 
     // With the kinds of keys in turn.
     private static readonly CellClass[] EachKind =

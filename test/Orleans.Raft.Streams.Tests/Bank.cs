@@ -95,7 +95,7 @@ internal static class Bank
         var seed = Random.Shared.Next();
         output.WriteLine($"seed {seed}");
         var random = new Random(seed);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+        using var pace = new PeriodicTimer(Effort.PaceOf(100));
         while (!ending.IsCancellationRequested && await pace.WaitForNextTickAsync(CancellationToken.None))
         {
             var from = grains.GetGrain<IAccountGrain>(random.Next(Accounts));

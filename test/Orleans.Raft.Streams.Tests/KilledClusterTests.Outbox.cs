@@ -120,7 +120,7 @@ public sealed partial class KilledClusterTests
 
         public async Task RunAsync(CancellationToken ending)
         {
-            using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+            using var pace = new PeriodicTimer(Effort.PaceOf(50));
             while (!ending.IsCancellationRequested && await pace.WaitForNextTickAsync(CancellationToken.None))
             {
                 await TryAppendAsync();

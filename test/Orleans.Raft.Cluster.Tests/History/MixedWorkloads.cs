@@ -19,11 +19,11 @@ internal sealed class MixedWorkloads(HistoryScene scene, string backupDirectory,
     private const int Writers = 3;
     private const int ChainsOfAWriter = 12;
 
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan Pace = Effort.PaceOf(50);
     private static readonly string[] QuietKeys = [.. Enumerable.Range(0, 200).Select(static key => $"q{key}/a")];
 
     private readonly NoteModel _notes = new(scene.Silos, Notes);
-    private readonly Bank _bank = new(scene, pace: 4 * Pace);
+    private readonly Bank _bank = new(scene, pace: TimeSpan.FromMilliseconds(200));
     private readonly int[] _sent = new int[Writers * ChainsOfAWriter];
     private readonly List<(string Name, int[] Completed)> _backups = [];
     private ProviderAnswer[] _quiet = [];

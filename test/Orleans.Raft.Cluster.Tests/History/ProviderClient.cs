@@ -9,7 +9,7 @@ internal sealed class ProviderClient(string name, int seed, IReadOnlyList<IStora
 {
     // Two states of one grain, which share a group, and one of another.
     private static readonly string[] States = ["0/a", "0/large", "1/a"];
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan Pace = Effort.PaceOf(10);
 
     private readonly Random _random = new(seed);
     private readonly Dictionary<string, string?> _etags = new(StringComparer.Ordinal);

@@ -34,7 +34,7 @@ public sealed class ProviderHistoryTests(ITestOutputHelper output)
                 await scene.Silos[0].StartAsync(Indexed);
                 await work.RunAsync(async () =>
                 {
-                    var seconds = HistoryScene.Setting("ORLEANS_RAFT_CHAOS_SECONDS", DefaultSeconds);
+                    var seconds = HistoryScene.Setting("ORLEANS_RAFT_CHAOS_SECONDS", Effort.Of(DefaultSeconds));
                     var end = scene.Log.Now + TimeSpan.FromSeconds(seconds).TotalMicroseconds;
                     await work.AdvanceAsync("one silo declares the index");
                     await KillEachDuringASplitAndABackupAsync(scene, work);

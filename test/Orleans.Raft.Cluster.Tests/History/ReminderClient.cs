@@ -7,7 +7,7 @@ internal sealed class ReminderClient(int number, int seed, IReadOnlyList<IStorag
     : IHistoryClient
 {
     private const int KeysAtATime = 3;
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan Pace = Effort.PaceOf(10);
 
     // What is judged of one key must not grow without end.
     private static readonly TimeSpan KeysChangeAfter = TimeSpan.FromSeconds(4);

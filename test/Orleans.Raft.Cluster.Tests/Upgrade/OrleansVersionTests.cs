@@ -10,7 +10,7 @@ namespace Orleans.Raft.Cluster.Tests.Upgrade;
 /// The packages in an application on other versions of Orleans, and on one whose internals are renamed. The names are
 /// those of the table in docs/internals/orleans-internals.md, which says what must happen without each.
 /// </summary>
-[Trait("Pace", "Alone")]
+[Trait("Suite", "Nightly")]
 public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOutputHelper output)
     : IClassFixture<PackagedSilos>
 {
@@ -40,17 +40,14 @@ public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOut
         RunAsync(PackagedSilos.Oldest, PackagedSilos.Newest, rolled: []);
 
     [Fact]
-    [Trait("Suite", "Nightly")]
     public Task Nothing_is_lost_in_a_rolling_upgrade_from_the_oldest_Orleans_to_the_newest() =>
         RunAsync(PackagedSilos.Oldest, PackagedSilos.Oldest, [.. Enumerable.Repeat(PackagedSilos.Newest, 3)]);
 
     [Fact]
-    [Trait("Suite", "Nightly")]
     public Task Nothing_is_lost_if_a_silo_on_the_newest_Orleans_is_killed() =>
         RunAsync(PackagedSilos.Newest, PackagedSilos.Newest, rolled: []);
 
     [Theory]
-    [Trait("Suite", "Nightly")]
     [InlineData("10.3.1")]
     [InlineData("10.4.0")]
     [InlineData("10.4.1")]
@@ -64,7 +61,6 @@ public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOut
     }
 
     [Theory]
-    [Trait("Suite", "Nightly")]
     [InlineData("10.4.0")]
     [InlineData("10.4.1")]
     [InlineData("10.4.2")]
@@ -77,7 +73,6 @@ public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOut
     }
 
     [Fact]
-    [Trait("Suite", "Nightly")]
     public async Task A_client_and_the_test_cluster_work_on_the_oldest_Orleans()
     {
         var program = await packages.BuildAsync(PackagedSilos.Oldest, isMixed: true);
@@ -97,7 +92,6 @@ public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOut
     }
 
     [Theory]
-    [Trait("Suite", "Nightly")]
     [MemberData(nameof(Members))]
     public async Task Without_one_internal_member_a_silo_does_what_the_manual_says(
         string name,
@@ -120,7 +114,6 @@ public sealed partial class OrleansVersionTests(PackagedSilos packages, ITestOut
     }
 
     [Fact]
-    [Trait("Suite", "Nightly")]
     public async Task Without_the_storage_of_a_grains_base_class_only_an_outbox_for_that_state_is_refused()
     {
         using var changed = new ChangedOrleans(await packages.BuildAsync(PackagedSilos.Tested));

@@ -10,6 +10,12 @@ internal sealed class ScenarioAttribute : Attribute
 {
     /// <summary>How many seeds the tests run. Zero for a scenario that is run only by hand.</summary>
     public int Seeds { get; init; } = 3;
+
+    /// <summary>True if it takes so long that a brief run (<see cref="Effort"/>) leaves it out.</summary>
+    public bool IsLong { get; init; }
+
+    /// <summary>How many of its seeds this run has.</summary>
+    public int SeedsToRun => IsLong && Effort.IsBrief ? 0 : Effort.Of(Seeds);
 }
 
 /// <summary>The scenarios of this program, by the names of their methods.</summary>
@@ -22,7 +28,7 @@ internal static class Scenarios
                 from method in type.GetMethods(BindingFlags.Public | BindingFlags.Static)
                 let mark = method.GetCustomAttribute<ScenarioAttribute>()
                 where mark is not null
-                select (method.Name, (method.CreateDelegate<Func<World, Task>>(), mark.Seeds))
+                select (method.Name, (method.CreateDelegate<Func<World, Task>>(), mark.SeedsToRun))
             ).ToDictionary(),
             StringComparer.Ordinal
         );

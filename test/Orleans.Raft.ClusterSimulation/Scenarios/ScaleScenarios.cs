@@ -23,7 +23,7 @@ internal static class ScaleScenarios
     [Scenario(Seeds = 0)]
     public static Task Scale100(World world) => MeasureAsync(world, silos: 100, zones: 5);
 
-    [Scenario(Seeds = 1)]
+    [Scenario(Seeds = 1, IsLong = true)]
     public static async Task MostSilosOfALargeClusterTakeTheFindingsOfOthers(World world)
     {
         var cluster = new SimCluster(world, new Mix { Silos = 6, Groups = 1700 }, new SimSink(world))
@@ -122,7 +122,7 @@ internal static class ScaleScenarios
         }
     }
 
-    [Scenario(Seeds = 1)]
+    [Scenario(Seeds = 1, IsLong = true)]
     public static async Task ASiloWithManyNeighborsSendsEachFewerHeartbeatsAndStillNoticesALostLeader(World world)
     {
         var cluster = new SimCluster(

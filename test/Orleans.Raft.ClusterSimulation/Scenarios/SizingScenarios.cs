@@ -15,7 +15,7 @@ internal static class SizingScenarios
     private const int Callers = 96;
     private const int KeysPerCaller = 16;
 
-    [Scenario(Seeds = 1)]
+    [Scenario(Seeds = 1, IsLong = true)]
     public static async Task A_busy_cluster_splits_until_its_cores_have_work_and_then_stops(World world)
     {
         var best = 0.0;

@@ -15,7 +15,7 @@ public sealed class QueryModelTests
     // The bytes of the first column's text that decide its order.
     private const int Ordered = 510;
 
-    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 8)];
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, Effort.Of(8))];
 
     [Theory]
     [MemberData(nameof(Seeds))]

@@ -18,7 +18,7 @@ public sealed class OutboxMoveTests
     [Trait("Suite", "Slow")]
     public void Streams_equal_states_whatever_overlaps_or_gets_lost_while_groups_split()
     {
-        for (var seed = 1; seed <= 60; seed++)
+        for (var seed = 1; seed <= Effort.Of(60); seed++)
         {
             var error = Record.Exception(() => RunSplits(seed));
             Assert.True(error is null, $"Seed {seed}: {error}");

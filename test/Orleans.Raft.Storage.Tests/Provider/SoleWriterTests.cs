@@ -32,7 +32,7 @@ public sealed class SoleWriterTests
     [InlineData(false)]
     [InlineData(true)]
     public Task A_sole_writer_is_never_told_of_a_conflict_and_reads_what_was_acknowledged_last(bool deletes) =>
-        Gen.Int[0, int.MaxValue].SampleAsync(seed => RunAsync(new Random(seed), deletes), iter: 100);
+        Gen.Int[0, int.MaxValue].SampleAsync(seed => RunAsync(new Random(seed), deletes), iter: Effort.Of(100));
 
     private static async Task RunAsync(Random random, bool deletes)
     {

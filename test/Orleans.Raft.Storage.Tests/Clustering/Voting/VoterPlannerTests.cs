@@ -223,7 +223,7 @@ public sealed class VoterPlannerTests(ITestOutputHelper output)
     public void After_any_lists_and_outages_the_voters_become_what_the_last_list_says_and_stay_so()
     {
         const string All = "abcdefg";
-        for (var seed = 0; seed < 60; seed++)
+        for (var seed = 0; seed < Effort.Of(60); seed++)
         {
             output.WriteLine($"seed {seed}");
             var (random, group) = (new Random(seed), new ModelVoters(All.Length, 3));

@@ -104,16 +104,16 @@ public sealed class CrashEverywhereTests(ITestOutputHelper output)
         Assert.Equal((2, vote), (log.Reader.LastIndex, log.Reader.InitialState.HardState));
     }
 
+    public static TheoryData<int> Seeds => Effort.IsBrief ? [1] : [1, 2, 0];
+
     [Theory]
-    [InlineData(1, 400)]
-    [InlineData(2, 400)]
-    [InlineData(0, 400)]
-    public async Task PowerCut_BeforeAnyOperation_LosesNothingAcknowledgedAndLeavesNothingHalf(int seed, int steps)
+    [MemberData(nameof(Seeds))]
+    public async Task PowerCut_BeforeAnyOperation_LosesNothingAcknowledgedAndLeavesNothingHalf(int seed)
     {
         // Seed 0 stands for one that was never run before.
         seed = seed == 0 ? Environment.TickCount : seed;
         output.WriteLine($"seed {seed}");
-        var script = Script.Make(seed, steps);
+        var script = Script.Make(seed, steps: 400);
         var expected = await ScriptRun.ExpectAsync(script);
 
         var disk = new SimulatedDisk(seed);

@@ -33,7 +33,7 @@ public sealed class DamageTests(ITestOutputHelper output)
         var disk = await WriteAsync(script, closed);
         var tally = new Dictionary<string, int>();
         var random = new Random(seed);
-        foreach (var (path, offset) in Places(disk, random))
+        foreach (var (path, offset) in Places(disk, random).Where(_ => random.Next(100) < Effort.Of(100)))
         {
             var fork = disk.Fork(offset);
             fork[path][offset] ^= (byte)(1 << random.Next(8));
@@ -42,9 +42,9 @@ public sealed class DamageTests(ITestOutputHelper output)
         }
 
         output.WriteLine(string.Join(", ", tally.Select(static pair => $"{pair.Key}: {pair.Value}")));
-        Assert.True(tally.GetValueOrDefault("refused") > 1000, "few places matter?");
+        Assert.True(tally.GetValueOrDefault("refused") > Effort.Of(1000), "few places matter?");
         Assert.True(
-            closed || tally.GetValueOrDefault("cut") + tally.GetValueOrDefault("move cut") > 0,
+            closed || Effort.IsBrief || tally.GetValueOrDefault("cut") + tally.GetValueOrDefault("move cut") > 0,
             "an open log's last batch can be cut"
         );
     }

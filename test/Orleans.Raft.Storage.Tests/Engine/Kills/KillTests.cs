@@ -12,10 +12,10 @@ namespace Orleans.Raft.Storage.Tests.Kills;
 public sealed class KillTests(ITestOutputHelper output)
 {
     [Fact]
-    public async Task Killed_writer_ThirtyTimes_LosesNothingAcknowledged_AndRowsMatchTheAppliedIndex()
+    public async Task Killed_writer_LosesNothingAcknowledged_AndRowsMatchTheAppliedIndex()
     {
         var rounds = int.Parse(
-            Environment.GetEnvironmentVariable("ORLEANS_RAFT_KILLS") ?? "30",
+            Environment.GetEnvironmentVariable("ORLEANS_RAFT_KILLS") ?? $"{Effort.Of(30)}",
             CultureInfo.InvariantCulture
         );
         var seed = Environment.TickCount;

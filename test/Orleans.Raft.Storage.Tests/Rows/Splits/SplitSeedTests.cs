@@ -29,7 +29,7 @@ public sealed class SplitSeedTests
             .. Enumerable.Range(
                 1,
                 int.Parse(
-                    Environment.GetEnvironmentVariable("ORLEANS_RAFT_SPLIT_SEEDS") ?? "20",
+                    Environment.GetEnvironmentVariable("ORLEANS_RAFT_SPLIT_SEEDS") ?? $"{Effort.Of(20)}",
                     CultureInfo.InvariantCulture
                 )
             ),

@@ -96,7 +96,7 @@ public sealed class StepProperties(ITestOutputHelper output)
                         Assert.Equal(RefusalReason.Faulted, replica.Node.Step(messages[0], replica.Now).Reason);
                     }
                 },
-                iter: 20_000
+                iter: Effort.Of(20_000)
             );
 
         foreach (var (cause, count) in faults.OrderByDescending(pair => pair.Value))

@@ -18,7 +18,7 @@ public sealed class PendingRowsTests : IDisposable
     public PendingRowsTests() =>
         _database = RocksDb.Open(new RocksOptions().Set("create_if_missing=true"), _directory.Path);
 
-    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 8)];
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, Effort.Of(8))];
 
     public void Dispose()
     {
