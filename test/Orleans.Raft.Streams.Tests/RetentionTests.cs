@@ -104,7 +104,10 @@ public sealed class RetentionTests(StreamSilo silo) : IClassFixture<StreamSilo>
 
         release.SetResult();
         await inbox.ExpectAsync([events[0], .. events[(int)report.Dropped..]]);
-        Assert.IsType<DataNotAvailableException>(Assert.Single(inbox.Errors));
+
+        // If the reader was behind the dropped events, it finds the rest of the gap later, and reports that too.
+        Assert.NotEmpty(inbox.Errors);
+        Assert.All(inbox.Errors, static error => Assert.IsType<DataNotAvailableException>(error));
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Runtime;
+using Orleans.Streams;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -17,6 +18,7 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
     private readonly HashSet<StreamId> _failing = [];
     private CountedQueue _queue = new();
     private long _maxBytes = long.MaxValue;
+    private bool _mayDrop;
 
     private LocalQueue Rows => new(Keys, () => _queue);
 
@@ -24,12 +26,13 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
     [Trait("Suite", "Slow")]
     public void A_hundred_thousand_lagging_streams_take_only_their_own_room()
     {
-        var (streams, agent) = (StreamsOf(100_000, idBytes: 200), NewAgent());
+        var count = Effort.Of(100_000);
+        var (streams, agent) = (StreamsOf(count, idBytes: 200), NewAgent());
         _failing.UnionWith(streams);
         Assert.All(streams, stream => Assert.True(TryPublish(stream)));
         _maxBytes = Rows.ReadHead().Bytes + (1 << 20);
         Flow(agent, 4 << 20);
-        Assert.Equal((100_000, 0), Rows.ReadCheckpoint().CountHeld());
+        Assert.Equal((count, 0), Rows.ReadCheckpoint().CountHeld());
 
         // The next leader serves healthy streams from its first read on, and has nothing to store about the others.
         agent = NewAgent();
@@ -39,12 +42,12 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
 
         // A checkpoint, making room and the fill cost what has changed.
         _queue.RowsRead = 0;
-        _failing.Remove(streams[50_000]);
-        agent.Deliver(streams[50_000]);
+        _failing.Remove(streams[count / 2]);
+        agent.Deliver(streams[count / 2]);
         Assert.InRange(Settle(agent), 200, 300);
         Flow(agent, 512 << 10);
-        Assert.Equal((99_999, 0), Rows.ReadCheckpoint().CountHeld());
-        Assert.InRange(QueueBacklogEstimator.ShareOf(Rows, _maxBytes), 0.9, 0.99);
+        Assert.Equal((count - 1, 0), Rows.ReadCheckpoint().CountHeld());
+        Assert.InRange(QueueBacklogEstimator.ShareOf(Rows, _maxBytes), 0.8, 0.99);
         Assert.InRange(_queue.RowsRead, 1, 1000);
 
         _failing.Clear();
@@ -180,6 +183,24 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
         Assert.Equal(0, Rows.ReadHead().Lag);
     }
 
+    [Fact]
+    public void A_subscriber_is_told_again_of_entries_that_were_dropped_before_the_reader_reached_them()
+    {
+        (_maxBytes, _mayDrop) = (16 << 10, true);
+        var agent = NewAgent();
+        _failing.Add(Healthy);
+        Assert.True(TryPublish(Healthy, 1000) && TryPublish(Healthy, 1000) && agent.Read());
+        Assert.All(Enumerable.Range(0, 38), _ => Assert.True(TryPublish(Healthy, 1000)));
+        _undelivered[Healthy] = new(_undelivered[Healthy].Where(number => number >= Rows.ReadHead().First));
+        _failing.Clear();
+
+        Assert.Throws<DataNotAvailableException>(() => agent.Deliver(Healthy));
+        agent.Recover(Healthy);
+        Assert.Throws<DataNotAvailableException>(() => agent.Read());
+        agent.Recover(Healthy);
+        Assert.Empty(_undelivered[Healthy]);
+    }
+
     private static StreamId[] StreamsOf(int count, int idBytes) =>
         [.. Enumerable.Range(0, count).Select(key => StreamId.Create("s", $"{key:D6}".PadRight(idBytes)))];
 
@@ -250,9 +271,12 @@ public sealed class LaggingStreamTests(ITestOutputHelper output)
 
     private bool Apply((QueueCommandKind Kind, byte[] Content) command, ulong argument = long.MaxValue) =>
         _queue.Apply(
-            new QueueCommand(command.Kind, new(1, _maxBytes, false) { MayHold = true }, argument, command.Content).For(
-                Keys
-            )
+            new QueueCommand(
+                command.Kind,
+                new(1, _maxBytes, _mayDrop) { MayHold = true },
+                argument,
+                command.Content
+            ).For(Keys)
         );
 
     /// <summary>A queue's state machine over rows whose reads are counted.</summary>

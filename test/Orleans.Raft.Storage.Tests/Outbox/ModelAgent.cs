@@ -40,6 +40,14 @@ internal sealed class ModelAgent(LocalQueue rows, Func<StreamId, long, bool> try
         }
     }
 
+    /// <summary>Replaces a cursor that has lost entries, and delivers what is left.</summary>
+    public void Recover(StreamId stream)
+    {
+        _cursors[stream].Dispose();
+        _cursors[stream] = _cache.OpenEarliest(stream);
+        Deliver(stream);
+    }
+
     /// <summary>Takes a checkpoint. Each of its commands is made when it is asked for.</summary>
     /// <param name="mayUseRows">False for the single row of release 0.2.0.</param>
     public IEnumerable<(QueueCommandKind Kind, byte[] Content)> Checkpoint(bool mayUseRows = true)
