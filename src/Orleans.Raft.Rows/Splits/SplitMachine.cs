@@ -123,9 +123,6 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => machine.HeadBytesOf(key, row);
 
     /// <inheritdoc/>
-    public bool IsSteady(ReadOnlySpan<byte> key) => machine.IsSteady(key);
-
-    /// <inheritdoc/>
     public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
         query.IsEmpty ? QueryScope.Nothing
         : ChangeCodec.IsMessage(query) ? QueryScope.Page

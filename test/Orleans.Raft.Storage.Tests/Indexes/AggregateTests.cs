@@ -239,6 +239,58 @@ public sealed class AggregateTests
     }
 
     [Fact]
+    public void Kept_totals_follow_writes_and_splits_and_spare_a_second_query_its_steps()
+    {
+        var model = new SplitModel(SplitModel.States, 1, seed: 1);
+        var random = new Random(1);
+        using var silo = new IndexSilo(model, Wide);
+        model.Order.Run(async () =>
+        {
+            await silo.BuildAsync();
+
+            // Gaps are left, which later writes fill far beyond the size of a block.
+            var numbers = Enumerable.Range(0, 20).ToDictionary(static key => key, static key => 10 * key);
+            await Task.WhenAll(numbers.Select(one => silo.WriteAsync(one.Key, $"{one.Value}")));
+            var query = QueryOf(silo, Wide, stepRows: 100_000);
+            Assert.Equal(20 * 64, await query.CountAsync());
+            var reads = model[0].Reads;
+            Assert.Equal(20 * 64, await QueryOf(silo, Wide, stepRows: 100).CountAsync());
+            Assert.Equal(reads + 1, model[0].Reads);
+
+            foreach (var source in (int[])[0, 1])
+            {
+                await ChangeAndCompareAsync(rounds: 30);
+                var splitting = model.DriveAsync(model.Plan(source));
+                while (!splitting.IsCompleted)
+                {
+                    await ChangeAndCompareAsync(rounds: 1);
+                }
+
+                await splitting;
+            }
+
+            async Task ChangeAndCompareAsync(int rounds)
+            {
+                for (; rounds > 0; rounds--)
+                {
+                    var key = random.Next(40);
+                    numbers[key] = random.Next(2) == 0 ? random.Next(200) : random.Next(91, 100);
+                    await silo.WriteAsync(key, $"{numbers[key]}");
+                    var (from, to) = (random.Next(100 * 64), random.Next(100 * 64, 200 * 64));
+                    var prices = numbers
+                        .Values.SelectMany(static number => Enumerable.Range(64 * number, 64))
+                        .Where(entry => entry >= from && entry < to)
+                        .Select(static entry => $"{entry / 64}".Length + 0.25m)
+                        .ToList();
+                    Assert.Equal(prices.Count, await query.Between(from, to).CountAsync());
+                    Assert.Equal(prices.Sum(), await query.Between(from, to).SumAsync<decimal>("price"));
+                    Assert.Equal(64 * numbers.Count, await query.CountAsync());
+                }
+            }
+        });
+    }
+
+    [Fact]
     public async Task A_sum_over_the_real_store_allocates_nothing_for_an_entry()
     {
         const int Entries = 100 * 64;

@@ -38,7 +38,11 @@ internal sealed class LocalGroup
         _state.Apply(position, command);
 
     /// <summary>Ends the batch.</summary>
-    public void Commit(long index) => Committed(_state.CommitAsync(new EntryId(1, index), Alone));
+    public void Commit(long index)
+    {
+        Committed(_state.CommitAsync(new EntryId(1, index), Alone));
+        (_state as StoredReplicaState)?.OnVisible();
+    }
 
     /// <summary>Applies a command as a batch of its own.</summary>
     public ReadOnlyMemory<byte> ApplyAlone(CommandPosition position, ReadOnlyMemory<byte> command)

@@ -29,23 +29,26 @@ internal sealed class GenerationRows(
     /// <summary>A row that need not be read again, because no command is applied while these rows are in use.</summary>
     public PrefetchedRow? Known { get; init; }
 
-    /// <summary>Values that hold for these rows; null if there are none.</summary>
-    public StableRowCache? StableRows { get; private init; }
-
-    private StableRowCache? LatestStableRows =>
-        state.StableRows is { } stableRows && stableRows.Generation == generation ? stableRows : null;
+    /// <summary>What earlier queries have computed from these rows.</summary>
+    public KeptRanges Kept { get; private init; }
 
     /// <summary>Runs a query on rows that are of one moment.</summary>
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
     {
-        using var now = view is null ? ISharedRows.OpenBriefView(store, generation) : null;
-        return query(now is null ? this : In(now));
+        if (view is not null)
+        {
+            return query(this);
+        }
+
+        var kept = KeptBeforeView();
+        using var now = ISharedRows.OpenBriefView(store, generation);
+        return query(In(now, kept));
     }
 
     /// <summary>Runs a query on the rows of several replicas in one store, each of which are of one moment.</summary>
     public static T AtOneMoment<T>(GenerationRows[] all, Func<GenerationRows[], T> query, bool isCachedOnly = false)
     {
-        var steady = Array.ConvertAll(all, static rows => rows.LatestStableRows);
+        var kept = Array.ConvertAll(all, static rows => rows.KeptBeforeView());
         var views = IMultiViewStore.Open(
             all[0].Store,
             Array.ConvertAll(all, static rows => rows.Generation),
@@ -56,7 +59,7 @@ internal sealed class GenerationRows(
             var then = new GenerationRows[all.Length];
             for (var at = 0; at < all.Length; at++)
             {
-                then[at] = all[at].In(views[at], steady[at]);
+                then[at] = all[at].In(views[at], kept[at]);
             }
 
             return query(then);
@@ -86,6 +89,28 @@ internal sealed class GenerationRows(
         var stored = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
         StateKeys.WriteUser(stored, key);
         return view is null ? store.Get(generation, stored) : view.Get(stored);
+    }
+
+    /// <summary>
+    /// A row that rarely changes, decoded once for all queries; null if there is none. The result must depend on the
+    /// row alone, and never change.
+    /// </summary>
+    public T? GetDecoded<T>(ReadOnlySpan<byte> key, Func<byte[], T> decode)
+        where T : class
+    {
+        if (Kept.FirstFrom(key) is { Value: T known } range && key.SequenceEqual(range.From))
+        {
+            return known;
+        }
+
+        if (Get(key) is not { } row)
+        {
+            return null;
+        }
+
+        var decoded = decode(row);
+        Kept.Keep([.. key], [.. key, 0], decoded);
+        return decoded;
     }
 
     /// <inheritdoc/>
@@ -128,8 +153,14 @@ internal sealed class GenerationRows(
         }
     }
 
-    private GenerationRows In(IStateView now, StableRowCache? before = null) =>
-        new(store, generation, state, now) { StableRows = before == LatestStableRows ? before : null };
+    private GenerationRows In(IStateView now, KeptRanges kept = default) =>
+        new(store, generation, state, now) { Kept = kept };
+
+    private KeptRanges KeptBeforeView()
+    {
+        var ranges = state.Ranges;
+        return ranges.Generation == generation ? ranges.BeforeView() : default;
+    }
 
     private IEnumerable<StateRow> ScanNow(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to)
     {

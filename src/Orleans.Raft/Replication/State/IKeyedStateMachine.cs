@@ -39,9 +39,6 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// </summary>
     int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 0;
 
-    /// <summary>Whether queries may keep what they read from a row in <see cref="StableRowCache"/>.</summary>
-    bool IsSteady(ReadOnlySpan<byte> key) => false;
-
     /// <summary>The slot of a row; negative if a split does not move the row to another group.</summary>
     int SlotOf(ReadOnlySpan<byte> key) => -1;
 

@@ -23,7 +23,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     private readonly ReplicaStoreId _home;
     private readonly ColdRowPrefetcher? _cold;
     private volatile ReplicaRowsLocation _place;
-    private volatile StableRowCache? _stableRows;
+    private volatile RangeCache _ranges;
     private volatile bool _isStopped;
     private OpenViews? _views;
     private PrefetchedRowHandoff? _loaded;
@@ -59,7 +59,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
                 : null;
         _home = home;
         _place = PlaceOf(generation);
-        _stableRows = new StableRowCache(generation);
+        _ranges = new RangeCache(generation);
     }
 
     /// <summary>
@@ -85,8 +85,8 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <summary>The state machine, if it can tell about its rows.</summary>
     public IKeyedStateMachine? Keyed { get; }
 
-    /// <summary>Null while a change of a steady row is not visible yet. From any thread.</summary>
-    public StableRowCache? StableRows => _stableRows;
+    /// <summary>What queries have computed from the rows. From any thread.</summary>
+    public RangeCache Ranges => _ranges;
 
     /// <summary>The heads of the rows that it has written lately; null if its commands take no hints.</summary>
     public ReplicaRowPrefixCache? Prefixes { get; }
@@ -218,7 +218,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     /// <summary>What was committed last is visible now.</summary>
     public void OnVisible()
     {
-        _stableRows ??= new StableRowCache(Generation);
+        _ranges.OnVisible();
         if (_change is not null)
         {
             Interlocked.Exchange(ref _change, null)?.TrySetResult();
@@ -372,7 +372,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         _batch = null;
         _loaded = null;
-        _stableRows = new StableRowCache(Generation);
+        _ranges = new RangeCache(Generation);
         Prefixes?.Forget();
         _place = PlaceOf(Generation);
         _projected?.Attach(_place);
@@ -433,10 +433,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         _loaded?.OnChanged(full);
         Prefixes?.OnChanged(full, row);
-        if (Keyed?.IsSteady(full[1..]) is true)
-        {
-            _stableRows = null;
-        }
+        _ranges.OnChanging(full[1..]);
     }
 
     // A row that is replaced by one of similar size needs no hint: the writes themselves lead to compactions.

@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Orleans.Raft.Tests.Hosting;
 
-/// <summary>What a replica remembers of its rows, heads and steady values, is never older than the rows.</summary>
+/// <summary>What a replica remembers of its rows, heads and decoded rows, is never older than the rows.</summary>
 public sealed class RememberedRowsTests
 {
     private const byte Steady = 1;
@@ -44,6 +44,39 @@ public sealed class RememberedRowsTests
         await writing;
 
         Assert.Equal((2, false), ReadSteady());
+    }
+
+    [Fact]
+    public async Task A_view_from_before_a_change_neither_gives_its_value_to_later_ones_nor_takes_theirs()
+    {
+        await WriteAsync(Steady, 1);
+        var before = _state.Ranges.BeforeView();
+        await WriteAsync(Steady, 2);
+
+        before.Keep([Steady], [Steady, 0], new byte[] { 1, 0 });
+        Assert.Equal((2, false), ReadSteady());
+        Assert.Equal((2, true), ReadSteady());
+        Assert.Null(before.FirstFrom([Steady])!.Value.Value);
+    }
+
+    [Fact]
+    public void Ranges_do_not_overlap_and_their_number_is_bounded()
+    {
+        var kept = _state.Ranges.BeforeView();
+        kept.Keep([2], [5], "first");
+        kept.Keep([1], [3], "before");
+        kept.Keep([4], [6], "after");
+        kept.Keep([2], [4], "within");
+        Assert.Equal("first", kept.FirstFrom([])!.Value.Value);
+        Assert.Null(kept.FirstFrom([3]));
+
+        for (var range = 0; range < RangeCache.MaxRanges; range++)
+        {
+            byte[] from = [9, (byte)(range >> 8), (byte)range];
+            kept.Keep(from, [.. from, 0], "many");
+        }
+
+        Assert.Equal("many", kept.FirstFrom([])!.Value.Value);
     }
 
     [Fact]
@@ -104,14 +137,14 @@ public sealed class RememberedRowsTests
     private (int Value, bool WasKept) ReadSteady(GenerationRows? rows = null) =>
         GenerationRows.AtOneMoment([rows ?? _state.Rows!], static now =>
         {
-            if (now[0].StableRows?.Find(Steady) is int kept)
-            {
-                return (kept, true);
-            }
-
-            int value = now[0].Get([Steady])![0];
-            now[0].StableRows?.Keep(Steady, value);
-            return (value, false);
+            var wasKept = true;
+            var row = now[0]
+                .GetDecoded([Steady], bytes =>
+                {
+                    wasKept = false;
+                    return bytes;
+                });
+            return ((int)row![0], wasKept);
         });
 
     /// <summary>A command names a row and its value, which is the row's head.</summary>
@@ -130,8 +163,6 @@ public sealed class RememberedRowsTests
         public byte[] RowOf(ReadOnlyMemory<byte> command) => [command.Span[0]];
 
         public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 1;
-
-        public bool IsSteady(ReadOnlySpan<byte> key) => key is [Steady];
 
         public QueryScope ReachOf(ReadOnlyMemory<byte> query) => QueryScope.Row;
     }

@@ -101,12 +101,8 @@ internal sealed class IndexReads
 
     private static (IndexReads? Reads, IndexPage? Page) OpenByItsRows(GenerationRows rows, IndexRead read)
     {
-        if (rows.StableRows?.Find(read.Index) is (SlotRange owned, StoredIndex index))
-        {
-            return Open(new(rows, owned, index), read);
-        }
-
-        return rows.Get(GroupConstants.Key) is { } facts ? Open(rows, GroupConstants.Decode(facts), read) : default;
+        var constants = rows.GetDecoded(GroupConstants.Key, static row => GroupConstants.Decode(row));
+        return constants is null ? default : Open(rows, constants, read);
     }
 
     // Groups have about the same share of a range. So if one has too many entries, the others are not tried.
@@ -138,13 +134,11 @@ internal sealed class IndexReads
             return (null, new IndexPage(IndexReadResult.NotOwned));
         }
 
-        if (rows.Get(IndexRowKeys.DefinitionOf(read.Index)) is not { } definition)
+        if (FindDefinition(rows, read.Index, owned) is not { } index)
         {
             return (null, new IndexPage(IndexReadResult.NotReady, owned));
         }
 
-        var index = StoredIndex.Decode(definition, owned);
-        rows.StableRows?.Keep(read.Index, (owned, index));
         return Open(new IndexReads(rows, owned, index), read);
     }
 
@@ -157,6 +151,20 @@ internal sealed class IndexReads
 
         var page = reads.Pending(read);
         return (page.Result is IndexReadResult.Done ? reads : null, page);
+    }
+
+    // What a definition says depends on the group's slots, which are in another row.
+    private static StoredIndex? FindDefinition(GenerationRows rows, ulong id, SlotRange owned)
+    {
+        var key = IndexRowKeys.DefinitionOf(id);
+        var kept = rows.GetDecoded(key, row => new Definition(row, owned, StoredIndex.Decode(row, owned)));
+        if (kept is null || kept.Owned == owned)
+        {
+            return kept?.Index;
+        }
+
+        rows.Kept.Forget(key);
+        return StoredIndex.Decode(kept.Row, owned);
     }
 
     // Merges the entries, and reads a state only when its entry is taken. All pages end before the same position.
@@ -305,41 +313,14 @@ internal sealed class IndexReads
             return PageWith(IndexReadResult.NeedsStates);
         }
 
-        var totals = new IndexTotals(columns, read.Plan);
-        var next = AddUp(read, open, totals);
+        var adder = new EntryAdder(_rows, _owned, _index, read, leftOut: open);
+        var next = adder.AddAll();
         return new IndexPage(IndexReadResult.Done, _owned)
         {
-            Totals = totals.Encode(),
+            Totals = adder.Totals.Encode(),
             Pending = [.. pending, .. doubtful],
             Next = next,
         };
-    }
-
-    // Returns the position at which a limit has ended it. Nothing here allocates for an entry.
-    private ReadOnlyMemory<byte> AddUp(IndexRead read, HashSet<byte[]> open, IndexTotals totals)
-    {
-        var owners = open.GetAlternateLookup<ReadOnlySpan<byte>>();
-        var seen = 0;
-        foreach (var range in read.Ranges())
-        {
-            var from = IndexRowKeys.At(_index.Id, range.From.Span);
-            foreach (var (key, included) in _rows.ScanBorrowed(from, IndexRowKeys.At(_index.Id, range.To.Span)))
-            {
-                var position = key.Span[IndexRowKeys.HeaderSize..];
-                if (seen++ == read.MaxRows || totals.Bytes >= read.MaxBytes)
-                {
-                    return position.ToArray();
-                }
-
-                var isOpen = open.Count > 0 && owners.Contains(IndexRowKeys.OwnerOf(position));
-                if (!isOpen && _owned.Contains(IndexRowKeys.SlotOf(position)))
-                {
-                    totals.Add(position[1..], included);
-                }
-            }
-        }
-
-        return default;
     }
 
     // The states that may have an open transaction, as the ends of their positions; null if they can't be listed. One
@@ -352,8 +333,7 @@ internal sealed class IndexReads
             return open;
         }
 
-        var definition = _rows.Get(IndexRowKeys.DefinitionOf(read.OpenTransactions));
-        if (definition is null || StoredIndex.Decode(definition, _owned) is not { Stage: IndexStage.Ready } index)
+        if (FindDefinition(_rows, read.OpenTransactions, _owned) is not { Stage: IndexStage.Ready } index)
         {
             return null;
         }
@@ -490,4 +470,6 @@ internal sealed class IndexReads
 
         return indexKeys is not null;
     }
+
+    private sealed record Definition(byte[] Row, SlotRange Owned, StoredIndex Index);
 }

@@ -84,10 +84,6 @@ internal sealed class GrainStateMachine(StateHandler states, Dictionary<byte, IM
     public bool HasPieces(StateRow row) => RecordRow.HasBase(row);
 
     /// <inheritdoc/>
-    public bool IsSteady(ReadOnlySpan<byte> key) =>
-        key is [StoredTags.GroupRows.Own] || states.Layout.KindOf(key) is { IsDefinition: true };
-
-    /// <inheritdoc/>
     public void ForgetSharedRows(IScannedRows rows)
     {
         foreach (var (from, to) in states.Layout.Definitions)
