@@ -105,7 +105,7 @@ public sealed partial class RaftNode
     private void CheckQuorum()
     {
         Invariant.Holds(Role is RaftRole.Leader, $"only a leader needs answers of a quorum: {this}");
-        if (!_tracker.IsQuorumActive())
+        if (!_hasJustWoken && !_tracker.IsQuorumActive())
         {
             // The term stays: stepping down does not start a new term, and any replica with a quorum may win the next
             // one.
@@ -114,6 +114,12 @@ public sealed partial class RaftNode
 
         // The flags are cleared after each check, so an answer between two checks counts in the second. A leader
         // notices a lost quorum after two timeouts at the latest.
+        _hasJustWoken = false;
+        ForgetAnswers();
+    }
+
+    private void ForgetAnswers()
+    {
         foreach (var peer in _tracker.Peers)
         {
             if (peer.Id != Id)
@@ -129,12 +135,10 @@ public sealed partial class RaftNode
         _electionElapsed = 0;
         if (Role is RaftRole.Leader)
         {
-            // No heartbeats were sent while the group slept, so a missing answer means nothing.
-            foreach (var peer in _tracker.Peers)
-            {
-                peer.IsRecentlyActive = true;
-            }
-
+            // A peer may have stopped while the group slept, so its earlier answers mean nothing. Many groups wake at
+            // once, so the peers get one more timeout for their new answers.
+            ForgetAnswers();
+            _hasJustWoken = true;
             BroadcastHeartbeat();
         }
         else if (isLeaderLost)
@@ -243,6 +247,7 @@ public sealed partial class RaftNode
         _pendingConfIndex = 0;
         _uncommittedSize = 0;
         _isBroadcastDue = _isOwnAckDue = false;
+        _hasJustWoken = false;
     }
 
     // Drawn again in every term (Raft §5.2): two replicas with the same timeout would otherwise split every vote.

@@ -79,6 +79,9 @@ public sealed partial class RaftNode : RaftNode.ITestHooks
     private int _heartbeatElapsed;
     private int _electionTimeout;
 
+    // Leader only. The group has woken since the last quorum check, so the next one does not end the leadership.
+    private bool _hasJustWoken;
+
     // Leader only. The target of a leadership transfer, and whether a TimeoutNow was sent, which rules out leases for
     // the rest of the term.
     private ReplicaId _transferee;

@@ -7,6 +7,8 @@ namespace Orleans.Raft.ClusterSimulation;
 /// <summary>Drains that can't proceed, and drains that are taken back (docs/safety/liveness.md#drains).</summary>
 internal static class DrainScenarios
 {
+    private const string Faulted = "the replica of pairs/0 on s1 has faulted";
+
     [Scenario(Seeds = 1)]
     public static async Task A_drain_is_refused_while_the_majority_needs_the_silo(World world)
     {
@@ -60,6 +62,46 @@ internal static class DrainScenarios
         Assert.All(CatalogGroups.Placements(silos.Cluster.Catalog!), static one => Assert.True(one.IsOn("s2")));
     }
 
+    [Scenario(Seeds = 1)]
+    public static async Task A_group_that_a_drain_wakes_does_not_count_on_a_replica_that_has_faulted(World world)
+    {
+        using var silos = await StartAsync(world, count: 3);
+        await FaultAsleepAsync(silos);
+        await StoreDrainAsync(silos, "s2");
+        await world.WaitAsync(Seconds(20));
+        Assert.Equal("v", await SetAsync(silos.Group(2), "k", "w"));
+
+        var requests = silos[2].Local.Opened.Requests;
+        await silos.InAsync(2, _ => Assert.Equal(Faulted, requests.WhyNotLeaving("s2")));
+
+        await silos.StopAsync(0);
+        await silos.StartAsync(0);
+        await silos.UntilAsync(() =>
+            !CatalogGroups.Placements(silos.Cluster.Catalog!).Any(static one => one.IsOn("s2"))
+        );
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_drain_is_refused_while_a_replica_that_the_majority_needs_has_faulted(World world)
+    {
+        using var silos = await StartAsync(world, count: 3);
+        await FaultAsleepAsync(silos);
+
+        var refusal = await Assert.ThrowsAsync<RaftBusyException>(() => DrainAsync(silos, "s2"));
+        Assert.Contains($"while {Faulted}. Restart s1", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("group rebuild pairs/0 s1", refusal.Message, StringComparison.Ordinal);
+        Assert.False(silos.Cluster.Catalog!.BindingOf("s2")!.IsRetired);
+
+        var raft = silos[2].Local.Opened;
+        var preview = await Assert.ThrowsAsync<RaftBusyException>(() =>
+            silos.InAsync(2, _ => raft.Requests.PreviewRetire(raft.Catalog.Current!, "s2"))
+        );
+        Assert.Equal(refusal.Message, preview.Message);
+
+        // The silo of that replica can leave.
+        Assert.Equal(5, await DrainAsync(silos, "s1"));
+    }
+
     [Scenario(Seeds = 2)]
     public static async Task A_drain_onto_a_fourth_silo_is_taken_back_halfway(World world)
     {
@@ -92,6 +134,23 @@ internal static class DrainScenarios
         return silos;
     }
 
+    // The first group's replica on s1 faults, while its leader on s3 sleeps and notices nothing.
+    private static async Task FaultAsleepAsync(Scene silos)
+    {
+        var group = new RaftGroupId(Family, 0);
+        await silos.UntilDoneAsync(() => silos.Group(2).TransferLeadershipAsync("s3", default));
+        var leader = silos[2].Local.Opened.Groups.ReplicaOf(group)!;
+        var follower = silos[0].Local.Opened.Groups.ReplicaOf(group)!;
+        await silos.UntilAsync(() => leader is { IsLeader: true, IsAsleep: true } && follower.IsAsleep);
+
+        // Any exception in a replica's work faults it.
+        silos.ExpectsFaults = true;
+        await silos.InAsync(0, _ => follower.PostMembers(new UnreadableMembers()));
+        await silos.UntilAsync(() => follower.Fault is not null);
+        await silos.Cluster.World.WaitAsync(Seconds(1));
+        Assert.True(leader.IsAsleep);
+    }
+
     // As a drain is stored that begins just before another silo goes down.
     private static async Task StoreDrainAsync(Scene silos, string name)
     {
@@ -112,4 +171,10 @@ internal static class DrainScenarios
         CatalogGroups
             .Placements(silos.Cluster.Catalog!)
             .ToDictionary(static one => one.Group, static one => one.Replicas.ToArray());
+
+    private sealed class UnreadableMembers : List<GroupMember>, IEnumerable<GroupMember>
+    {
+        IEnumerator<GroupMember> IEnumerable<GroupMember>.GetEnumerator() =>
+            throw new InvalidDataException("The scenario faults this replica.");
+    }
 }

@@ -73,7 +73,7 @@ internal sealed partial class ClusterRequests(
         return (After(catalog, StepsOf(new() { Changes = changes })), CountLoss(catalog, changes));
     }
 
-    /// <summary>Which silos are down that a silo's leaving replicas wait for, as a clause; null if there are none.</summary>
+    /// <summary>What a silo's leaving replicas wait for, as a clause; null if nothing is down or has stopped.</summary>
     public string? WhyNotLeaving(string silo)
     {
         if (catalogs.Current is not { } catalog)
@@ -81,16 +81,15 @@ internal sealed partial class ClusterRequests(
             return null;
         }
 
-        var awaited = new ObservedCluster(catalog, survey.Seen)
-            .Groups.Where(group => group.Placement.IsOn(silo))
-            .SelectMany(group =>
-                ClusterPlanner.FindAwaited(
-                    [.. group.Staying.Select(static one => one.Name)],
-                    group.Replicas.Where(static one => one.IsComing).Select(static one => one.Silo.Name),
-                    IsDown
-                )
-            );
-        return awaited.Distinct().ToArray() is [_, ..] down ? DescribeDown(down) : null;
+        var cluster = new ObservedCluster(catalog, survey.Seen);
+        var obstacles = new DrainObstacles(IsDown);
+        foreach (var group in cluster.Groups.Where(group => group.Placement.IsOn(silo)))
+        {
+            var coming = group.Replicas.Where(static one => one.IsComing).Select(static one => one.Silo.Name);
+            obstacles.Check(group, [.. group.Staying.Select(static one => one.Name)], coming);
+        }
+
+        return obstacles.IsEmpty ? null : obstacles.Describe();
     }
 
     /// <summary>Takes a silo out of service for good. Returns how many replicas it will lose.</summary>
@@ -405,22 +404,25 @@ internal sealed partial class ClusterRequests(
             return changes;
         }
 
+        var groups = new ObservedCluster(catalog, survey.Seen).Groups.ToDictionary(static group => group.Id);
+        var obstacles = ObstaclesOf(changes);
+
         // Other successors may be up. But one that has missed an answer must not cost a copy.
-        if (changes.SelectMany(AwaitedBy).Any() && CountSuccessors(changes) > 0)
+        if (!obstacles.IsEmpty && CountSuccessors(changes) > 0)
         {
             var around = ClusterPlanner.Retire(catalog, silo, other => !IsDown(other), settings.Errors);
             if (CountSuccessors(around) == CountSuccessors(changes))
             {
                 changes = around;
+                obstacles = ObstaclesOf(around);
             }
         }
 
-        string[] awaited = [.. changes.SelectMany(AwaitedBy).Distinct()];
-        if (awaited.Length > 0)
+        if (!obstacles.IsEmpty)
         {
             throw settings.Errors.Busy(
-                $"The replicas of {silo} can't leave while {DescribeDown(awaited)}. Start what is down, or remove it "
-                    + "first if it is gone for good. Nothing was changed."
+                $"The replicas of {silo} can't leave while {obstacles.Describe()}. {obstacles.DescribeRemedy()} "
+                    + "Nothing was changed."
             );
         }
 
@@ -428,10 +430,17 @@ internal sealed partial class ClusterRequests(
 
         static int CountSuccessors(ImmutableArray<PlacementChange> plan) => plan.Sum(static one => one.Add.Length);
 
-        string[] AwaitedBy(PlacementChange change)
+        DrainObstacles ObstaclesOf(ImmutableArray<PlacementChange> plan)
         {
-            var staying = catalog.PlacementOf(change.Group)!.Staying().Select(static one => one.Silo);
-            return ClusterPlanner.FindAwaited([.. staying.Except(change.Leave), .. change.Add], change.Add, IsDown);
+            var found = new DrainObstacles(IsDown);
+            foreach (var change in plan)
+            {
+                var group = groups[change.Group];
+                var staying = group.Staying.Select(static one => one.Name).Except(change.Leave);
+                found.Check(group, [.. staying, .. change.Add], change.Add);
+            }
+
+            return found;
         }
     }
 
@@ -473,9 +482,6 @@ internal sealed partial class ClusterRequests(
     // The survey notices a crash sooner than membership, but does not watch workers.
     private bool IsDown(string silo) =>
         !members.IsActive(silo) || survey.Seen.Silos.GetValueOrDefault(silo) is { IsDown: true };
-
-    private static string DescribeDown(string[] silos) =>
-        $"{MessageText.List(silos.Order(StringComparer.Ordinal))} {(silos is [_] ? "is" : "are")} down";
 
     [LoggerMessage(
         EventId = (int)RaftEvent.FewerReplicas,

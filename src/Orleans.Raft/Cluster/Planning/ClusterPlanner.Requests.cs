@@ -110,7 +110,7 @@ internal static partial class ClusterPlanner
     /// </summary>
     /// <param name="staying">The silos of the replicas that the group has after the move.</param>
     /// <param name="coming">Those of them that don't vote yet.</param>
-    /// <param name="isDown">Whether a silo is down.</param>
+    /// <param name="isDown">Whether a silo, or its replica of the group, is down.</param>
     public static string[] FindAwaited(string[] staying, IEnumerable<string> coming, Func<string, bool> isDown)
     {
         string[] down = [.. staying.Where(isDown)];

@@ -55,7 +55,7 @@ internal sealed class PeerProgress
 
     public bool IsLearner { get; internal set; }
 
-    /// <summary>Has answered since the last quorum check.</summary>
+    /// <summary>Has answered since the last quorum check, and since the group woke.</summary>
     public bool IsRecentlyActive { get; internal set; }
 
     /// <summary>A probe is out, or the window is full: wait for an answer or a heartbeat's answer.</summary>

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Core;
 /// <param name="IsLearner">It does not vote.</param>
 /// <param name="IsPaused">Nothing is sent until an answer arrives.</param>
 /// <param name="PendingSnapshot">Index of the snapshot on its way, or 0.</param>
-/// <param name="IsRecentlyActive">Has answered since the last quorum check.</param>
+/// <param name="IsRecentlyActive">Has answered since the last quorum check, and since the group woke.</param>
 /// <param name="InflightCount">Append messages not yet acknowledged.</param>
 /// <param name="InflightBytes">Their payload.</param>
 /// <param name="IsWindowFull">No more fit.</param>

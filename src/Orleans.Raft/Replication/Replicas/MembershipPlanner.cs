@@ -240,8 +240,8 @@ internal static class MembershipPlanner
             ? MembershipStep.Wait($"waits for {lacking} to fetch what its snapshot did not bring")
             : null;
 
-    // Inactivity alone is not enough: each quorum check marks all peers inactive for a moment. An unreachable peer is
-    // also in state Probe.
+    // Inactivity alone is not enough: waking and each quorum check mark all peers inactive for a moment. An unreachable
+    // peer is also in state Probe.
     private static bool IsSilent(RaftStatus status, ReplicaId replica) =>
         status.Peers.FirstOrDefault(peer => peer.Id == replica)
             is { IsRecentlyActive: false, State: ProgressState.Probe };

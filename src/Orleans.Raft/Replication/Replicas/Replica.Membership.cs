@@ -158,22 +158,15 @@ internal sealed partial class Replica
         _lastBeforeConfiguration = Node.LastIndex;
     }
 
-    // A leader that wakes counts all its peers as active for an election timeout, also those whose silos are silent.
-    private RaftStatus StatusForPlan()
-    {
-        var status = Node.Status();
-        return status with { Peers = [.. status.Peers.Select(Corrected)] };
-
-        PeerStatus Corrected(PeerStatus peer)
-        {
-            var isSilent = peer.Id != Id && _context.Peers.TryFind(peer.Id, out var known) && !Silo.IsAlive(known.Silo);
-            return isSilent ? peer with { IsRecentlyActive = false } : peer;
-        }
-    }
-
     private MembershipStep Approach(GroupPlacement placement, ImmutableArray<ReplicaId> partial)
     {
-        var step = MembershipPlanner.Next(StatusForPlan(), placement, partial);
+        var step = MembershipPlanner.Next(Node.Status(), placement, partial);
+        if (_isAsleep && !step.IsDone && Node.Role == RaftRole.Leader)
+        {
+            // That step counts on answers from before the sleep, which waking discards (docs/safety/liveness.md#drains).
+            WakeUp(isLeaderLost: false);
+            step = MembershipPlanner.Next(Node.Status(), placement, partial);
+        }
 
         // A replica whose apply is blocked may be waiting for the removed replicas to be dropped, so its commit index
         // counts.

@@ -27,18 +27,32 @@ public sealed class WakeTests
     }
 
     [Fact]
-    public void A_leader_that_wakes_speaks_at_once_and_takes_everybody_for_present()
+    public void A_leader_that_wakes_speaks_at_once_and_counts_only_new_answers()
     {
         var cluster = Elect();
-        Ticks(cluster, 1, 10);
-        Assert.Equal([true, false, false], cluster[1].Status().Peers.Select(peer => peer.IsRecentlyActive));
-        cluster[1].Wake(isLeaderLost: false, cluster.Now);
         Assert.Equal([true, true, true], cluster[1].Status().Peers.Select(peer => peer.IsRecentlyActive));
+        cluster[1].Wake(isLeaderLost: false, cluster.Now);
+        Assert.Equal([true, false, false], cluster[1].Status().Peers.Select(peer => peer.IsRecentlyActive));
         cluster.TakeReady(1);
         Assert.Equal(
             [MessageType.MsgHeartbeat, MessageType.MsgHeartbeat],
             cluster.InFlight.Select(message => message.Type)
         );
+
+        cluster.IsLost = message => message.From.Value == 3;
+        cluster.Settle();
+        Assert.Equal([true, true, false], cluster[1].Status().Peers.Select(peer => peer.IsRecentlyActive));
+    }
+
+    [Fact]
+    public void A_leader_that_wakes_and_gets_no_answer_steps_down_after_two_election_timeouts()
+    {
+        var cluster = Elect();
+        cluster[1].Wake(isLeaderLost: false, cluster.Now);
+        Ticks(cluster, 1, 19);
+        Assert.Equal(RaftRole.Leader, cluster[1].Role);
+        Ticks(cluster, 1, 1);
+        Assert.Equal(RaftRole.Follower, cluster[1].Role);
     }
 
     [Fact]
