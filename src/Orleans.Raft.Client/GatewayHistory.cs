@@ -35,9 +35,13 @@ internal sealed class GatewayHistory(TimeProvider time)
         {
             lock (_lock)
             {
-                return _outdatedBefore is { } at && time.GetElapsedTime(at) is var age && age < LongestAvoidance
-                    ? age
-                    : LongestAvoidance;
+                if (_outdatedBefore is not { } at)
+                {
+                    return LongestAvoidance;
+                }
+
+                var age = time.GetElapsedTime(at);
+                return age < LongestAvoidance ? age : LongestAvoidance;
             }
         }
     }

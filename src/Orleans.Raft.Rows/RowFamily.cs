@@ -137,9 +137,12 @@ internal sealed class RowFamily(string name, IRaftGroupFactory factory, ClusterM
             owners,
             after => new RowQuery([range], pageBytes, After: after) { IsLive = true }.Encode(),
             static (group, bytes) =>
-                RowRangeReader.Decode(group, bytes) is var page && page.Index == RowAnswer.More
+            {
+                var page = RowRangeReader.Decode(group, bytes);
+                return page.Index == RowAnswer.More
                     ? new(page.Rows, page.Rows[^1].Key, IsLast: false)
-                    : new(page.Rows, default, IsLast: true),
+                    : new(page.Rows, default, IsLast: true);
+            },
             static row => row.Key
         );
         await foreach (var (_, row) in listing.ReadAsync(SlotMap.All, default, cancellationToken))

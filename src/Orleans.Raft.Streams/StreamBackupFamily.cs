@@ -43,12 +43,13 @@ internal sealed class StreamBackupFamily(RowFamily family, TimeProvider time) : 
         var queues = (await family.OwnersAsync(cancellationToken)).Family.Groups.Length;
         await foreach (var record in records.WithCancellation(cancellationToken))
         {
-            if (
-                !record.IsDeleted
-                && QueueKeys.IsHead(record.GrainId.Key.AsSpan())
-                && QueueHead.Decode(record.Payload).Queues is var had
-                && had != queues
-            )
+            if (record.IsDeleted || !QueueKeys.IsHead(record.GrainId.Key.AsSpan()))
+            {
+                continue;
+            }
+
+            var had = QueueHead.Decode(record.Payload).Queues;
+            if (had != queues)
             {
                 throw new RaftException(
                     $"Nothing was restored. The backup has {had} queues in '{Name}', and this cluster has {queues}. Start "

@@ -29,15 +29,16 @@ internal sealed record AdminProblem(int Status, string Detail, string Outcome = 
     /// <summary>Describes an exception of a request, which either reads or changes.</summary>
     public static AdminProblem Of(Exception exception, bool isChange)
     {
+        if (exception is PartialChangeException { InnerException: { } cause })
+        {
+            var problem = Of(cause, isChange);
+            return new(problem.Status, $"{exception.Message} The cause: {problem.Detail}", "unknown");
+        }
+
         var doubt = isChange ? "unknown" : "failed";
         return exception switch
         {
             AdminException rejection => new(rejection.Status, rejection.Message),
-            PartialChangeException { InnerException: { } cause } when Of(cause, isChange) is var problem => new(
-                problem.Status,
-                $"{exception.Message} The cause: {problem.Detail}",
-                "unknown"
-            ),
             BadHttpRequestException bad => new(bad.StatusCode, bad.Message),
             RaftUnavailableException or RaftBusyException or RaftIndexNotReadyException => new(503, exception.Message),
             RaftException or InconsistentStateException => new(409, exception.Message),

@@ -83,9 +83,21 @@ internal sealed record IndexQueryArguments(string Provider, IRaftIndexManagement
             filter = filter.Equal(text is null ? null : ColumnText.Parse(filter.Next, text));
         }
 
-        filter = Given("from") is { } from ? filter.Above(ColumnText.Parse(filter.Next, from), true) : filter;
-        filter = Given("to") is { } to ? filter.Below(ColumnText.Parse(filter.Next, to), false) : filter;
-        filter = Given("prefix") is { } prefix ? filter.StartsWith(prefix) : filter;
+        if (Given("from") is { } from)
+        {
+            filter = filter.Above(ColumnText.Parse(filter.Next, from), true);
+        }
+
+        if (Given("to") is { } to)
+        {
+            filter = filter.Below(ColumnText.Parse(filter.Next, to), false);
+        }
+
+        if (Given("prefix") is { } prefix)
+        {
+            filter = filter.StartsWith(prefix);
+        }
+
         return new IndexQuery(
             Status.Name,
             Status.Version,

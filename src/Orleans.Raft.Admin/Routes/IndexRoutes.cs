@@ -164,14 +164,20 @@ internal sealed class IndexRoutes : IAdminRoutes
         });
     }
 
-    private static async Task<IndexQueryArguments> FindDeclaredAsync(AdminCall call) =>
-        await IndexQueryArguments.FindAsync(call) is var index && index.Status.IsDeclared
-            ? index
-            : throw new AdminException(
+    private static async Task<IndexQueryArguments> FindDeclaredAsync(AdminCall call)
+    {
+        var index = await IndexQueryArguments.FindAsync(call);
+        if (!index.Status.IsDeclared)
+        {
+            throw new AdminException(
                 409,
                 $"The silo {call.Silo.Local.Silo} does not declare the index {index}, and so lacks its selectors. Ask a "
                     + "silo that declares it."
             );
+        }
+
+        return index;
+    }
 
     private static IIndexReader ReaderOf(AdminCall call, IndexQueryArguments index) =>
         call.Silo.Services.GetRequiredKeyedService<IIndexReader>(index.Provider);

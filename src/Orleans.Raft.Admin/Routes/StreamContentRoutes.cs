@@ -65,6 +65,13 @@ internal sealed class StreamContentRoutes : IAdminRoutes
             )
             .Take(limit + 1)
             .ToListAsync(call.Aborted);
+        string? next = null;
+        if (found.Count > limit)
+        {
+            var end = found[limit - 1].Stream;
+            next = $"{Base64Url.EncodeToString(end.Namespace.Span)}.{Base64Url.EncodeToString(end.Key.Span)}";
+        }
+
         return new
         {
             Retained = found
@@ -80,9 +87,7 @@ internal sealed class StreamContentRoutes : IAdminRoutes
                     one.Lag,
                     MostCounted = QueueBrowser.MaxCounted,
                 }),
-            Next = found.Count > limit && found[limit - 1].Stream is var end
-                ? $"{Base64Url.EncodeToString(end.Namespace.Span)}.{Base64Url.EncodeToString(end.Key.Span)}"
-                : null,
+            Next = next,
         };
     }
 

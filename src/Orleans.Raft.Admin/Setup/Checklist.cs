@@ -82,9 +82,12 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
             new("open-files", "Allow enough open files for the data.", "docs/production.md#disk", null, []),
             Holders,
             (silo, setup) =>
-                OpenFiles.AdvisedLimit(silo.Disk?.DataBytes ?? 0) is var advised && setup.OpenFileLimit < advised
+            {
+                var advised = OpenFiles.AdvisedLimit(silo.Disk?.DataBytes ?? 0);
+                return setup.OpenFileLimit < advised
                     ? $"Raise 'ulimit -Hn' from {setup.OpenFileLimit} to at least {advised}."
-                    : null,
+                    : null;
+            },
             isKnown: setup => setup.OpenFileLimit is not null
         );
 

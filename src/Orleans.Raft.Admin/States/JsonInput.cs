@@ -128,10 +128,11 @@ internal static partial class JsonInput
             ? time
             : null;
 
-    private static string Quote(JsonNode? node) =>
-        (node?.ToJsonString(AdminJson.Options) ?? "null") is var text && text.Length > MaxQuoted
-            ? $"{text[..MaxQuoted]}..."
-            : text;
+    private static string Quote(JsonNode? node)
+    {
+        var text = node?.ToJsonString(AdminJson.Options) ?? "null";
+        return text.Length > MaxQuoted ? $"{text[..MaxQuoted]}..." : text;
+    }
 
     [GeneratedRegex(@"\[[0-9]+\]")]
     private static partial Regex Position();

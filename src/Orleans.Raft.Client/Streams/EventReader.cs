@@ -50,11 +50,14 @@ internal static class EventReader
             var rest = bytes[(at + NameStart)..];
             var (size, length) =
                 (rest[0] & 1) == 1 ? (1, rest[0] >> 1) : (2, BinaryPrimitives.ReadUInt16LittleEndian(rest) >> 2);
+            if (length == 0 || size + length > rest.Length)
+            {
+                continue;
+            }
+
+            var name = rest.Slice(size, length);
             if (
-                length > 0
-                && size + length <= rest.Length
-                && rest.Slice(size, length) is var name
-                && !name.ContainsAnyInRange((byte)0, (byte)31)
+                !name.ContainsAnyInRange((byte)0, (byte)31)
                 && XxHash32.HashToUInt32(name) == BinaryPrimitives.ReadUInt32BigEndian(bytes[(at + 1)..])
             )
             {

@@ -19,7 +19,14 @@ internal sealed class FreeSpaceMonitor(IFileSystem files, string directory, long
     private long _room;
 
     /// <summary>Free bytes above the reserve; null if the volume does not report its free space.</summary>
-    public long? Room => Volatile.Read(ref _room) is var room and < long.MaxValue ? room : null;
+    public long? Room
+    {
+        get
+        {
+            var room = Volatile.Read(ref _room);
+            return room < long.MaxValue ? room : null;
+        }
+    }
 
     /// <summary>True while space is short and only essential writes are allowed. Cheap.</summary>
     public bool IsShort => _shortage is not null;

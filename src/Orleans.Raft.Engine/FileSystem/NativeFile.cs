@@ -17,8 +17,11 @@ internal static partial class NativeFile
         {
             // FlushFileBuffers on Windows, F_FULLFSYNC on macOS, where fdatasync promises nothing.
             RandomAccess.FlushToDisk(handle);
+            return;
         }
-        else if (Call(fdatasync, handle) is var error and not 0)
+
+        var error = Call(fdatasync, handle);
+        if (error != 0)
         {
             throw Failure("fdatasync", path, error);
         }

@@ -41,9 +41,14 @@ internal sealed record DataDirectoryRules(string Silo, string ServiceId, string?
     public bool IsDevelopment { get; init; }
 
     /// <summary>Whether the directory has a store, even a damaged one or one that is being renewed.</summary>
-    public bool HasData =>
-        StoreIn(Own) is var store
-        && (File.Exists(store.Identity) || File.Exists(store.Manifest) || File.Exists(store.Renewing));
+    public bool HasData
+    {
+        get
+        {
+            var store = StoreIn(Own);
+            return File.Exists(store.Identity) || File.Exists(store.Manifest) || File.Exists(store.Renewing);
+        }
+    }
 
     // A voter creates the directory for its table even with InMemory, which shows no volume.
     private bool IsPrepared =>

@@ -18,7 +18,14 @@ internal sealed class CacheMonitor(long cacheBytes)
     public RowPrefixCache? Prefixes => _prefixes;
 
     /// <inheritdoc cref="IBackgroundRowReads.CacheHits"/>
-    public double? Hits => _hits is var hits && float.IsNaN(hits) ? null : hits;
+    public double? Hits
+    {
+        get
+        {
+            var hits = _hits;
+            return float.IsNaN(hits) ? null : hits;
+        }
+    }
 
     /// <summary>Counts a lookup in the database.</summary>
     public void OnLookup(bool hasReadFile)

@@ -19,10 +19,13 @@ internal static class RocksManifest
     public static void Check(string path)
     {
         var current = Path.Combine(path, "CURRENT");
-        if (
-            !File.Exists(current)
-            || Path.Combine(path, File.ReadAllText(current).Trim()) is var manifest && !File.Exists(manifest)
-        )
+        if (!File.Exists(current))
+        {
+            return;
+        }
+
+        var manifest = Path.Combine(path, File.ReadAllText(current).Trim());
+        if (!File.Exists(manifest))
         {
             return;
         }

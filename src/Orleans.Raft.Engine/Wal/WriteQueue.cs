@@ -85,10 +85,12 @@ internal sealed class WriteQueue(long maxBytes, int maxBatch, int maxBatchWhileM
         {
             lock (_lock)
             {
-                var since =
-                    _oldest != 0 ? _oldest
-                    : _waiting.Count > 0 ? _waiting.Peek().Timestamp
-                    : 0;
+                var since = _oldest;
+                if (since == 0 && _waiting.Count > 0)
+                {
+                    since = _waiting.Peek().Timestamp;
+                }
+
                 return since == 0 ? TimeSpan.Zero : time.GetElapsedTime(since);
             }
         }

@@ -59,8 +59,9 @@ internal sealed class JobOrphans(IServiceProvider services, IOptions<DurableJobs
             {
                 jobs = all.Select(JobIn).ToDictionary(static job => job.Id);
             }
-            else if (record?["Schedule"] is { } scheduled && JobIn(scheduled) is var job)
+            else if (record?["Schedule"] is { } scheduled)
             {
+                var job = JobIn(scheduled);
                 jobs[job.Id] = job;
             }
             else if (record?["Remove"]?["JobId"] is { } removed)

@@ -115,10 +115,11 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
         : BackupKeys.IsName(name) ? $"EncryptWith is '{name}', and there is no such key. Set {Section}:Keys:{name}."
         : $"EncryptWith must be the name of a key. The key itself belongs in {Section}:Keys:NAME.";
 
-    private static bool IsWithin(string inner, string outer) =>
-        Path.GetRelativePath(outer, inner) is var path
-        && !Path.IsPathRooted(path)
-        && path.Split(Path.DirectorySeparatorChar)[0] != "..";
+    private static bool IsWithin(string inner, string outer)
+    {
+        var path = Path.GetRelativePath(outer, inner);
+        return !Path.IsPathRooted(path) && path.Split(Path.DirectorySeparatorChar)[0] != "..";
+    }
 
     private static string? Outside(string name, TimeSpan? value, TimeSpan least, TimeSpan most) =>
         value < least || value > most ? $"{name} is {value}, and must be from {least} to {most}." : null;

@@ -131,9 +131,16 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         return changeRecords.Count == SweptChangeRecords;
     }
 
-    private bool Owns(GroupConstants constants, ReadOnlySpan<byte> key) =>
-        !machine.StoredConstants.IsSplit(constants)
-        || machine.Layout.SlotOf(key) is var slot && (slot < 0 || constants.Owns((ushort)slot));
+    private bool Owns(GroupConstants constants, ReadOnlySpan<byte> key)
+    {
+        if (!machine.StoredConstants.IsSplit(constants))
+        {
+            return true;
+        }
+
+        var slot = machine.Layout.SlotOf(key);
+        return slot < 0 || constants.Owns((ushort)slot);
+    }
 
     private ChangeRounds RoundsOf(IScannedRows rows)
     {

@@ -85,9 +85,11 @@ internal sealed class SlotOwners(GroupFamily family)
     public async ValueTask<IRaftGroup> FindFirstAsync(int slot, CancellationToken cancellationToken)
     {
         SlotOwnerWait? wait = null;
-        while (Refresh().Owners is var owners && slot > 0 && owners[slot] == owners[slot - 1])
+        var owners = Refresh().Owners;
+        while (slot > 0 && owners[slot] == owners[slot - 1])
         {
             await FollowAsync(owners[slot].Id, slot, wait ??= BeginWait(), cancellationToken);
+            owners = Refresh().Owners;
         }
 
         return this[(uint)slot];

@@ -225,13 +225,16 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     {
         foreach (var row in page.Rows)
         {
-            if (
-                SplitPages.IsChangeRecord(row.Key.Span)
-                || (_layout.SlotOf(row.Key.Span) is var slot and >= 0 && !constants.Owns((ushort)slot))
-            )
+            if (SplitPages.IsChangeRecord(row.Key.Span) || IsGivenUp(row.Key.Span))
             {
                 rows.Delete(row.Key.Span, row.Size);
             }
+        }
+
+        bool IsGivenUp(ReadOnlySpan<byte> key)
+        {
+            var slot = _layout.SlotOf(key);
+            return slot >= 0 && !constants.Owns((ushort)slot);
         }
     }
 

@@ -65,13 +65,10 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
         if (from.Span.SequenceCompareTo(end) < 0)
         {
             OwnedSlotRows.ScanOf(rows)(from.Memory, end, changeRecord =>
-                TryAdd(
-                    changeRecord,
-                    changeRecord.Key[RememberHeader..] is var key && IsCopied(layout.SlotOf(key), progress)
-                        ? CopyOf(key, rows.Get(key))
-                        : null
-                )
-            );
+            {
+                var key = changeRecord.Key[RememberHeader..];
+                return TryAdd(changeRecord, IsCopied(layout.SlotOf(key), progress) ? CopyOf(key, rows.Get(key)) : null);
+            });
         }
 
         _page.IsLast = _page.Next.IsEmpty && isSealed;

@@ -41,11 +41,20 @@ internal sealed partial class StateCodec(
         StateSerializer writer;
         try
         {
-            (writer, data) =
-                state is GrainState<SerializedState> { State: { } bytes }
-                    ? (serializers.Of(bytes.SerializerId), bytes.Payload)
-                : serializers.Writer is { } known ? (known.For<T>(), Checked(id, state.State, known.For<T>()))
-                : await ChooseAndSerializeAsync(id, state.State, cancellationToken);
+            if (state is GrainState<SerializedState> { State: { } bytes })
+            {
+                writer = serializers.Of(bytes.SerializerId);
+                data = bytes.Payload;
+            }
+            else if (serializers.Writer is { } known)
+            {
+                writer = known.For<T>();
+                data = Checked(id, state.State, writer);
+            }
+            else
+            {
+                (writer, data) = await ChooseAndSerializeAsync(id, state.State, cancellationToken);
+            }
         }
         catch (CodecNotFoundException exception)
         {

@@ -155,11 +155,15 @@ internal sealed class StreamCursor(QueueCache cache, ActiveStream stream, long f
 
             _next++;
         }
-        else if (Rows.ReadLastDeleted(stream.Id) is var last && last.Number >= number)
+        else
         {
-            // If the entry had further events, the cursor stays on it, and so reports their loss.
-            asked = _placeholder = BatchOf([new(number, place, place, default)], default);
-            _next += place >= last.Events - 1 ? 1 : 0;
+            var last = Rows.ReadLastDeleted(stream.Id);
+            if (last.Number >= number)
+            {
+                // If the entry had further events, the cursor stays on it, and so reports their loss.
+                asked = _placeholder = BatchOf([new(number, place, place, default)], default);
+                _next += place >= last.Events - 1 ? 1 : 0;
+            }
         }
 
         _askedPlace = null;

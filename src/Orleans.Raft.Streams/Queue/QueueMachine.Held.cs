@@ -92,8 +92,14 @@ internal sealed partial class QueueMachine
             var moved = new Dictionary<StreamId, LaggingStreamRow?>();
             var next = new SortedSet<long> { given.Current };
             var lastGiven = given.Current;
-            while (next.Count > 0 && Read(next.Min) is var stored && isDue(stored.Decoded))
+            while (next.Count > 0)
             {
+                var stored = Read(next.Min);
+                if (!isDue(stored.Decoded))
+                {
+                    break;
+                }
+
                 CountDeleted(stored);
                 deleted.Add(stored);
                 next.Remove(stored.Number);

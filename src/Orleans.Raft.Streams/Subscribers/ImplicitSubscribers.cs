@@ -133,7 +133,13 @@ internal sealed partial class ImplicitSubscribers(StreamQueues provider, IServic
 
     private async Task RecordAsync(CancellationToken cancellationToken)
     {
-        if (!_isOff && _store.HasCatalog && _store.Known is var known && !ReferenceEquals(Plan(known), known))
+        if (_isOff || !_store.HasCatalog)
+        {
+            return;
+        }
+
+        var known = _store.Known;
+        if (!ReferenceEquals(Plan(known), known))
         {
             await _store.ChangeAsync(Plan, cancellationToken);
         }

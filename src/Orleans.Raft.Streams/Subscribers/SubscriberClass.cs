@@ -77,10 +77,11 @@ internal sealed class SubscriberBindings
     /// <b>stand-in</b>: an id that is never called, and whose deliveries fail with the cause
     /// (docs/safety/events.md#unmapped-streams).
     /// </summary>
-    public GrainId? SubscriberOf(StreamId stream) =>
-        Map(stream) is var (grain, error) && grain is null && error is not null
-            ? GrainId.Create(_bindings.GrainType, StandInKey)
-            : grain;
+    public GrainId? SubscriberOf(StreamId stream)
+    {
+        var (grain, error) = Map(stream);
+        return grain is null && error is not null ? GrainId.Create(_bindings.GrainType, StandInKey) : grain;
+    }
 
     /// <summary>Runs all predicates and mappers. Returns the first grain that they name, and the first error.</summary>
     public (GrainId? Grain, MappingError? Error) Map(StreamId stream)

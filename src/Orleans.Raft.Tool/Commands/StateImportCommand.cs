@@ -92,17 +92,20 @@ internal sealed class StateImportCommand
             var read = await reader.ReadAtLeastAsync(1, interrupted);
             var rest = read.Buffer;
             isAtEnd = read.IsCompleted;
-            while (
-                (
-                    rest.PositionOf((byte)'\n') is { } end ? rest.GetPosition(1, end)
-                    : isAtEnd ? rest.End
-                    : rest.Start
-                )
-                    is var cut
-                && rest.Slice(0, cut) is { IsEmpty: false } line
-            )
+            while (!rest.IsEmpty)
             {
-                part.Write(next++ < first ? [] : line.ToArray());
+                var end = rest.PositionOf((byte)'\n');
+                if (end is null && !isAtEnd)
+                {
+                    break;
+                }
+
+                var cut = end is { } found ? rest.GetPosition(1, found) : rest.End;
+                if (next++ >= first)
+                {
+                    part.Write(rest.Slice(0, cut).ToArray());
+                }
+
                 rest = rest.Slice(cut);
                 if (part.WrittenCount >= PartBytes || (part.WrittenCount > 0 && next % PartLines == 1))
                 {

@@ -159,11 +159,14 @@ internal sealed class FileTransfer
     private async Task ServeAsync(string route, CancellationToken stopping)
     {
         string? failure = null;
-        while (
-            await _session.Client.PostAsync($"{route}/next", ("failure", failure)) is var step
-            && step.Text("action") != "end"
-        )
+        while (true)
         {
+            var step = await _session.Client.PostAsync($"{route}/next", ("failure", failure));
+            if (step.Text("action") == "end")
+            {
+                break;
+            }
+
             stopping.ThrowIfCancellationRequested();
             try
             {

@@ -139,10 +139,11 @@ internal class Platform
             }
         }
 
-        private static (long, TimeSpan, bool) Measure(long now) =>
-            Stopwatch.GetElapsedTime(_woke.At, now) is var slept && slept >= 2 * Sleep
-                ? (now, slept, GC.GetTotalPauseDuration() - _woke.Collecting > slept / 2)
-                : _last;
+        private static (long, TimeSpan, bool) Measure(long now)
+        {
+            var slept = Stopwatch.GetElapsedTime(_woke.At, now);
+            return slept >= 2 * Sleep ? (now, slept, GC.GetTotalPauseDuration() - _woke.Collecting > slept / 2) : _last;
+        }
 
         private static void Run()
         {

@@ -48,11 +48,14 @@ internal sealed class PlacementSource(Func<PlacementSettings> configured)
     public Func<bool> IsPaused { get; set; } = static () => false;
 
     /// <summary>The settings as of now. During a pause, the autopilot at most advises.</summary>
-    public PlacementSettings Read() =>
-        configured() is var settings && settings.Mode is null or AutopilotMode.On && IsPaused()
-            ? settings with
-            {
-                Mode = AutopilotMode.Advise,
-            }
-            : settings;
+    public PlacementSettings Read()
+    {
+        var settings = configured();
+        if (settings.Mode is null or AutopilotMode.On && IsPaused())
+        {
+            return settings with { Mode = AutopilotMode.Advise };
+        }
+
+        return settings;
+    }
 }

@@ -162,9 +162,11 @@ internal sealed partial class RaftSectionValidator(
         }
     }
 
-    private bool IsDuration(string name) =>
-        options.GetProperty(name)!.PropertyType is var type
-        && (Nullable.GetUnderlyingType(type) ?? type) == typeof(TimeSpan);
+    private bool IsDuration(string name)
+    {
+        var type = options.GetProperty(name)!.PropertyType;
+        return (Nullable.GetUnderlyingType(type) ?? type) == typeof(TimeSpan);
+    }
 
     // Only silos keep these records.
     private void Record(IConfigurationSection key, Func<string?, string?> find) =>

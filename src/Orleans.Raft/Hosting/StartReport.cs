@@ -43,13 +43,15 @@ internal sealed partial class StartReport(IServiceProvider services) : ILifecycl
             LogDefaultDirectory(Settings.Logger, own.FullName);
         }
 
+        if (own.Parent is not { Name: RaftSettings.DataRoot } root)
+        {
+            return;
+        }
+
         try
         {
-            if (
-                own.Parent is { Name: RaftSettings.DataRoot } root
-                && Path.Combine(root.FullName, ".gitignore") is var file
-                && !File.Exists(file)
-            )
+            var file = Path.Combine(root.FullName, ".gitignore");
+            if (!File.Exists(file))
             {
                 root.Create();
                 File.WriteAllText(file, "*\n");

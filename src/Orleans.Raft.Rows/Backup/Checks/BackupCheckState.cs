@@ -49,19 +49,17 @@ internal sealed record BackupCheckState : MetadataObject
         };
 
     /// <summary>Announces a deletion, so that no check takes it for a loss.</summary>
-    public BackupCheckState Retire(RaftBackup backup, ChainDeletion what) =>
-        (Find(backup.Name) ?? RetainedBackup.Of(backup)) is var kept && kept.Retired != what
-            ? With(
-                kept with
-                {
-                    Retired = what,
-                    Fault =
-                        what is ChainDeletion.None || kept.Fault?.Number == 0 && what is ChainDeletion.Increments
-                            ? kept.Fault
-                            : null,
-                }
-            )
-            : this;
+    public BackupCheckState Retire(RaftBackup backup, ChainDeletion what)
+    {
+        var kept = Find(backup.Name) ?? RetainedBackup.Of(backup);
+        if (kept.Retired == what)
+        {
+            return this;
+        }
+
+        var keepsFault = what is ChainDeletion.None || (kept.Fault?.Number == 0 && what is ChainDeletion.Increments);
+        return With(kept with { Retired = what, Fault = keepsFault ? kept.Fault : null });
+    }
 
     /// <summary>The metadata with the results of a check, except for the backups that were retired while it ran.</summary>
     /// <param name="before">The metadata when the check began.</param>

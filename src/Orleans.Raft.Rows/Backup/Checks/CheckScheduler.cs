@@ -92,12 +92,15 @@ internal sealed class CheckScheduler(BackupContext silo, BackupPeers peers) : Le
         var ended = own.End(Silo.Time.GetUtcNow(), failure);
         var (after, _) = await Silo.MetadataStore.ChangeAsync(
             metadata =>
-                metadata.Check?.Lease == own && (change?.Invoke(metadata) ?? metadata) is var changed
-                    ? changed with
-                    {
-                        Check = changed.CheckOrNone with { Lease = ended },
-                    }
-                    : metadata,
+            {
+                if (metadata.Check?.Lease != own)
+                {
+                    return metadata;
+                }
+
+                var changed = change?.Invoke(metadata) ?? metadata;
+                return changed with { Check = changed.CheckOrNone with { Lease = ended } };
+            },
             stopping
         );
         foreach (var fault in after.Faults.Except(before.Faults))

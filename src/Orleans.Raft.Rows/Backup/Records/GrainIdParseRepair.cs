@@ -38,7 +38,8 @@ internal sealed class GrainIdParseRepair(IClusterManifestProvider? manifests)
     private bool IsKnown(string type)
     {
         var exact = GrainType.Create(type);
-        var generic = type.IndexOf('[') is var arguments and > 0 ? GrainType.Create(type[..arguments]) : exact;
+        var arguments = type.IndexOf('[');
+        var generic = arguments > 0 ? GrainType.Create(type[..arguments]) : exact;
         return manifests!.Current.AllGrainManifests.Any(manifest =>
             manifest.Grains.ContainsKey(exact) || manifest.Grains.ContainsKey(generic)
         );

@@ -21,21 +21,29 @@ internal sealed class EventLogs(IServiceProvider services) : IConfigureGrainCont
     )
     {
         services.GetRequiredService<GrainClassMap>().TryGetGrainClass(grainType, out var grain);
-        configurator =
-            grain is { ContainsGenericParameters: false }
-            && DeclaredStates.JournaledBaseOf(grain) is { } journaled
-            && DeclaredStates.EventSourcedClassOf(grain, services) is not null
-            && DeclaredStates.ProviderOfView(grain) is var provider
-            && services.GetKeyedService<GroupRouter>(provider) is not null
-            && !EventLogInternals.FindDifferences(services).Any()
-                ? (IConfigureGrainContext?)
-                    Activator.CreateInstance(
-                        typeof(Installer<,>).MakeGenericType(journaled.GenericTypeArguments),
-                        provider,
-                        DeclaredStates.ViewNameOf(grain)
-                    )
-                : null;
-        return configurator is not null;
+        configurator = null;
+        if (
+            grain is not { ContainsGenericParameters: false }
+            || DeclaredStates.JournaledBaseOf(grain) is not { } journaled
+            || DeclaredStates.EventSourcedClassOf(grain, services) is null
+        )
+        {
+            return false;
+        }
+
+        var provider = DeclaredStates.ProviderOfView(grain);
+        if (
+            services.GetKeyedService<GroupRouter>(provider) is null
+            || EventLogInternals.FindDifferences(services).Any()
+        )
+        {
+            return false;
+        }
+
+        var installer = typeof(Installer<,>).MakeGenericType(journaled.GenericTypeArguments);
+        configurator = (IConfigureGrainContext)
+            Activator.CreateInstance(installer, provider, DeclaredStates.ViewNameOf(grain))!;
+        return true;
     }
 
     private sealed class Installer<TView, TEvent>(string provider, string stateName) : IConfigureGrainContext

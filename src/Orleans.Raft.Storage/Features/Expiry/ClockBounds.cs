@@ -13,10 +13,13 @@ internal readonly record struct ClockBounds(DateTimeOffset Earliest, DateTimeOff
     /// <summary>The bounds of some readings; null if these are no majority.</summary>
     /// <param name="readings">The times of the silos that have answered.</param>
     /// <param name="majority">More than half of the silos that were asked.</param>
-    public static ClockBounds? Of(IEnumerable<DateTimeOffset> readings, int majority) =>
-        readings.Order().ToArray() is var sorted && sorted.Length >= majority
+    public static ClockBounds? Of(IEnumerable<DateTimeOffset> readings, int majority)
+    {
+        var sorted = readings.Order().ToArray();
+        return sorted.Length >= majority
             ? new ClockBounds(Earliest: sorted[^majority], Latest: sorted[majority - 1])
             : null;
+    }
 
     /// <summary>Adds a span to a time, and stops at the first and the last time that can be represented.</summary>
     public static DateTimeOffset Add(DateTimeOffset time, TimeSpan span) =>

@@ -66,13 +66,14 @@ internal sealed class StateBatchCommand(WriteDecider writes) : IMessageHandler
             var own = position with { Offset = position.Offset | (place << OffsetBits) };
             var isValid = GrainCommand.TryDecode(reader.Bytes(), out var write);
             var decided = isValid ? writes.Decide(rows, own, write) : default;
-            answer.Add(
-                (byte)(
-                    isImport ? Found(decided, write)
-                    : Has(decided, write) ? BatchResult.Stored
-                    : default
-                )
-            );
+            if (isImport)
+            {
+                answer.Add((byte)Found(decided, write));
+            }
+            else
+            {
+                answer.Add((byte)(Has(decided, write) ? BatchResult.Stored : default));
+            }
         }
 
         return [.. answer];

@@ -248,10 +248,16 @@ internal sealed partial class Participant<T>
 
         // The events of a commit elsewhere cannot be refused any more, so they may use the outbox's reserve.
         var confirmed = _confirmedEvents.Count;
-        var origin =
-            commits.TrueForAll(static one => one.IsOfDelivery || one.Events is []) ? WriteOrigin.Delivery
-            : confirmed > 0 || commits.Exists(static one => one.IsOfDelivery) ? WriteOrigin.Mixed
-            : WriteOrigin.Outside;
+        var origin = WriteOrigin.Outside;
+        if (commits.TrueForAll(static one => one.IsOfDelivery || one.Events is []))
+        {
+            origin = WriteOrigin.Delivery;
+        }
+        else if (confirmed > 0 || commits.Exists(static one => one.IsOfDelivery))
+        {
+            origin = WriteOrigin.Mixed;
+        }
+
         var wasDirty = _isDirty;
         var collection = _collection;
         _isDirty = false;

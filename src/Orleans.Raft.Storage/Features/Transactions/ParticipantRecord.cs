@@ -51,11 +51,18 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
                 TransactionalClass<T>.RecordClear(stored);
             }
 
-            await (
-                _direct is null ? storage.WriteStateAsync(id.StateName, id.GrainId, _state)
-                : TransactionalClass<T>.IsEmpty(stored) ? _direct.ClearAsync(id, _state, attachment, default)
-                : _direct.WriteAsync(id, _state, attachment, default)
-            );
+            if (_direct is null)
+            {
+                await storage.WriteStateAsync(id.StateName, id.GrainId, _state);
+            }
+            else if (TransactionalClass<T>.IsEmpty(stored))
+            {
+                await _direct.ClearAsync(id, _state, attachment, default);
+            }
+            else
+            {
+                await _direct.WriteAsync(id, _state, attachment, default);
+            }
 
             // A clear has put a new object there, which would count as a value.
             _state.State = stored;

@@ -119,13 +119,20 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
             var bytes = await Replica.QueryAsync(query.Encode(), cancellationToken);
             _ = SplitCodec.TryUnlabel(ref bytes, out _);
             var page = GrainPage.Decode(Replica.Group, bytes);
-            _cursor =
-                page.IsLast ? default
-                : IndexOf(page.End.Span) is null ? StateRange.AfterKindOf(page.End.Span)
-                : page.End.ToArray();
-            _next = page.IsLast
-                ? Deadline.After(WorkPause.After(time.GetElapsedTime(_began), Age / 2, TimeSpan.FromHours(1)), time)
-                : null;
+            if (page.IsLast)
+            {
+                _cursor = default;
+                _next = Deadline.After(
+                    WorkPause.After(time.GetElapsedTime(_began), Age / 2, TimeSpan.FromHours(1)),
+                    time
+                );
+            }
+            else
+            {
+                _cursor = IndexOf(page.End.Span) is null ? StateRange.AfterKindOf(page.End.Span) : page.End.ToArray();
+                _next = null;
+            }
+
             await Task.WhenAll(page.Records.Select(item => SettleAsync(item, cancellationToken)));
             return new(HasMore: !page.IsLast, Weight: 1);
         }

@@ -58,12 +58,9 @@ internal sealed class MigrationVeto : IConfigureGrainContextProvider, IConfigure
 
         public void OnDehydrate(IDehydrationContext dehydrationContext)
         {
-            var reason =
-                !_hasStates ? "it has not read them yet"
-                : activation.GetComponent<Raised>() is not null ? "a write has failed"
-                : null;
-            if (reason is not null)
+            if (!_hasStates || activation.GetComponent<Raised>() is not null)
             {
+                var reason = _hasStates ? "a write has failed" : "it has not read them yet";
                 throw new RaftException(
                     $"The grain {activation.GrainId} migrates without its states, because {reason}. Its next activation "
                         + "reads them from the storage. This needs no action."

@@ -47,8 +47,8 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         string? replaced;
         try
         {
-            replaced =
-                services.GetKeyedService<IGrainStorage>(name) is var storage && !IsCreated ? Replaced(storage) : null;
+            var storage = services.GetKeyedService<IGrainStorage>(name);
+            replaced = IsCreated ? null : Replaced(storage);
             if (replaced is null)
             {
                 CheckClasses();

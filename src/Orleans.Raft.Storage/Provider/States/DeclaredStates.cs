@@ -133,18 +133,22 @@ internal static class DeclaredStates
     /// <summary>
     /// The class that the provider gets for a transactional or event-sourced state; null for any other.
     /// </summary>
-    public static Type? StoredClassOf(
-        Type? grainClass,
-        string stateName,
-        string? provider,
-        IServiceProvider services
-    ) =>
-        grainClass is null ? null
-        : Find(grainClass, stateName, provider) is { } shown
-            ? shown.IsTransactional ? typeof(TransactionalStateRecord<>).MakeGenericType(shown.Type)
-                : null
-        : KindOf(grainClass, stateName, provider) is StateKind.EventSourced ? EventSourcedClassOf(grainClass, services)
-        : null;
+    public static Type? StoredClassOf(Type? grainClass, string stateName, string? provider, IServiceProvider services)
+    {
+        if (grainClass is null)
+        {
+            return null;
+        }
+
+        if (Find(grainClass, stateName, provider) is { } shown)
+        {
+            return shown.IsTransactional ? typeof(TransactionalStateRecord<>).MakeGenericType(shown.Type) : null;
+        }
+
+        return KindOf(grainClass, stateName, provider) is StateKind.EventSourced
+            ? EventSourcedClassOf(grainClass, services)
+            : null;
+    }
 
     /// <summary>The log-consistency provider decides whether the events are stored, or the state, or neither.</summary>
     public static Type? EventSourcedClassOf(Type grainClass, IServiceProvider services)

@@ -79,10 +79,12 @@ internal sealed class GroupRouter(string serviceId, string providerName, IRaftGr
         }
 
         var followed = _followed ??= new ReadThenWriteEstimator();
-        var kind =
-            !isRead ? RequestKind.Write
-            : followed.AreMost ? RequestKind.ReadBeforeWrite
-            : RequestKind.Read;
+        var kind = RequestKind.Write;
+        if (isRead)
+        {
+            kind = followed.AreMost ? RequestKind.ReadBeforeWrite : RequestKind.Read;
+        }
+
         var group = family.Owners[GrainSlot.Of(family.Rule, serviceId, providerName, grainId, stateName)];
         return _catalog.Reject(group, kind) is { } busy ? Task.FromException(busy) : null;
     }

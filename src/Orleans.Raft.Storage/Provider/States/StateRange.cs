@@ -35,10 +35,11 @@ internal sealed class StateRange(GrainType? type, ReadOnlyMemory<byte> keyPrefix
         };
 
     /// <summary>A key after which the next kind begins. It is never lower than the given one.</summary>
-    public static byte[] AfterKindOf(ReadOnlySpan<byte> key) =>
-        RecordKey.GrainKeyOf(key) is var grainKey && grainKey is [byte.MaxValue, ..]
-            ? key.ToArray()
-            : [.. key[..^grainKey.Length], byte.MaxValue];
+    public static byte[] AfterKindOf(ReadOnlySpan<byte> key)
+    {
+        var grainKey = RecordKey.GrainKeyOf(key);
+        return grainKey is [byte.MaxValue, ..] ? key.ToArray() : [.. key[..^grainKey.Length], byte.MaxValue];
+    }
 
     public bool Contains(ReadOnlySpan<byte> key) =>
         key.StartsWith(_type) && (keyPrefix.IsEmpty || RecordKey.GrainKeyOf(key).StartsWith(keyPrefix.Span));
@@ -84,11 +85,14 @@ internal sealed class StateRange(GrainType? type, ReadOnlyMemory<byte> keyPrefix
         }
 
         var grainKey = RecordKey.GrainKeyOf(key);
+        if (grainKey.StartsWith(keyPrefix.Span))
+        {
+            return key.ToArray();
+        }
+
         var kind = key[..^grainKey.Length];
-        byte[] target =
-            grainKey.StartsWith(keyPrefix.Span) ? []
-            : grainKey.SequenceCompareTo(keyPrefix.Span) < 0 ? Before([.. kind, .. keyPrefix.Span])
-            : [.. kind, byte.MaxValue];
+        var isBefore = grainKey.SequenceCompareTo(keyPrefix.Span) < 0;
+        byte[] target = isBefore ? Before([.. kind, .. keyPrefix.Span]) : [.. kind, byte.MaxValue];
         return key.SequenceCompareTo(target) < 0 ? target : key.ToArray();
     }
 }

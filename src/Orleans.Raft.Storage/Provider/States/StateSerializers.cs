@@ -204,16 +204,26 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     public IEnumerable<SerializerId> RegisteredIds => _registered.Value.Select(static one => one.SerializerId);
 
     /// <summary>The serializer that wrote a state; null if it is not registered.</summary>
-    public StateSerializer? Find(SerializerId serializerId) =>
-        serializerId == _own.SerializerId ? _own
-        : serializerId == _silo?.SerializerId ? _silo
-        : Array.Find(_registered.Value, serializer => serializer.SerializerId == serializerId)
-            ?? (
-                Array.Find(_registered.Value, serializer => serializerId.IsVersionOf(serializer.SerializerId))
-                    is { } first
-                    ? first.In(serializerId.VersionOf(first.SerializerId))
-                    : null
-            );
+    public StateSerializer? Find(SerializerId serializerId)
+    {
+        if (serializerId == _own.SerializerId)
+        {
+            return _own;
+        }
+
+        if (serializerId == _silo?.SerializerId)
+        {
+            return _silo;
+        }
+
+        if (Array.Find(_registered.Value, serializer => serializer.SerializerId == serializerId) is { } registered)
+        {
+            return registered;
+        }
+
+        var first = Array.Find(_registered.Value, serializer => serializerId.IsVersionOf(serializer.SerializerId));
+        return first?.In(serializerId.VersionOf(first.SerializerId));
+    }
 
     /// <summary>The serializer that wrote a state that has no serializer id, as earlier releases left them.</summary>
     public async ValueTask<StateSerializer> OfUnmarkedAsync(

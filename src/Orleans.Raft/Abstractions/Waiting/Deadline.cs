@@ -19,8 +19,14 @@ internal readonly struct Deadline
     }
 
     /// <summary>The time until the deadline; zero once it has passed.</summary>
-    public TimeSpan Left =>
-        _time.GetElapsedTime(_began) is var elapsed && elapsed < _limit ? _limit - elapsed : TimeSpan.Zero;
+    public TimeSpan Left
+    {
+        get
+        {
+            var elapsed = _time.GetElapsedTime(_began);
+            return elapsed < _limit ? _limit - elapsed : TimeSpan.Zero;
+        }
+    }
 
     public bool HasPassed => Left == TimeSpan.Zero;
 

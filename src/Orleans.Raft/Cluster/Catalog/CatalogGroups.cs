@@ -139,8 +139,11 @@ internal static class CatalogGroups
     }
 
     /// <summary>A silo's binding; null if the catalog does not know it.</summary>
-    public static SiloBinding? BindingOf(this Catalog catalog, string silo) =>
-        PlaceOf(catalog, silo) is var place and >= 0 ? catalog.Silos[place] : null;
+    public static SiloBinding? BindingOf(this Catalog catalog, string silo)
+    {
+        var place = PlaceOf(catalog, silo);
+        return place >= 0 ? catalog.Silos[place] : null;
+    }
 
     /// <summary>Where a group's replicas are; null if the catalog does not know the group.</summary>
     public static GroupPlacement? PlacementOf(this Catalog catalog, RaftGroupId group)

@@ -151,10 +151,11 @@ internal static class DepartureRules
     private static bool LacksVoters(Observations seen, VoteReport known) =>
         known.Staying.Count < known.Count
         || seen.Silos.Any(other =>
-            other.Value.Report?.Facts?.Vote is var vote
-            && known.Staying.Contains(vote?.Name ?? other.Key, StringComparer.OrdinalIgnoreCase)
-            && (other.Value.IsDown || (vote is { Count: > 0 } && !IsListed(vote)))
-        );
+        {
+            var vote = other.Value.Report?.Facts?.Vote;
+            return known.Staying.Contains(vote?.Name ?? other.Key, StringComparer.OrdinalIgnoreCase)
+                && (other.Value.IsDown || (vote is { Count: > 0 } && !IsListed(vote)));
+        });
 
     private static bool IsListed(VoteReport? vote) =>
         vote?.Candidates.Contains(vote.Name, StringComparer.OrdinalIgnoreCase) is true;

@@ -44,13 +44,23 @@ internal sealed partial class DiskMonitor(
     public string? Failure => store.GetStatus().Failure?.Message ?? _failure;
 
     /// <summary>The log's status. The time in which the whole process stood still does not count against the disk.</summary>
-    public LogStoreStatus Status =>
-        store.GetStatus() is var status && status.OldestPendingAge is var age && age > settings.TickInterval
-            ? status with
+    public LogStoreStatus Status
+    {
+        get
+        {
+            var status = store.GetStatus();
+            var age = status.OldestPendingAge;
+            if (age <= settings.TickInterval)
+            {
+                return status;
+            }
+
+            return status with
             {
                 OldestPendingAge = age - Platform.Current.LastPause.Within(age),
-            }
-            : status;
+            };
+        }
+    }
 
     /// <summary>
     /// True while a write has been pending for half an election timeout. After a whole timeout the followers would

@@ -61,10 +61,14 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
     public Gathering Stance { get; private set; }
 
     /// <summary>Whether leaders are to gather now.</summary>
-    private bool IsOn =>
-        Announced().Select(static load => load.Gathering).Append(Stance).ToArray() is var stances
-        && stances.Contains(Gathering.Wanted)
-        && !stances.Contains(Gathering.Refused);
+    private bool IsOn
+    {
+        get
+        {
+            var stances = Announced().Select(static load => load.Gathering).Append(Stance).ToArray();
+            return stances.Contains(Gathering.Wanted) && !stances.Contains(Gathering.Refused);
+        }
+    }
 
     /// <summary>The first choices that hold now.</summary>
     public IReadOnlyDictionary<RaftGroupId, string> PlanOf(Catalog catalog)
@@ -130,10 +134,11 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
         _crowdedFor = isCrowded ? _crowdedFor + 1 : 0;
         if (_crowdedFor >= CrowdedSeconds && (now < _refusesUntil || (IsOn && LeadsForOthers())))
         {
-            _refusals =
-                now < _refusesUntil ? _refusals
-                : now < _refusesUntil + BusyMemory ? _refusals + 1
-                : 1;
+            if (now >= _refusesUntil)
+            {
+                _refusals = now < _refusesUntil + BusyMemory ? _refusals + 1 : 1;
+            }
+
             _refusesUntil = now + Rests.After(_refusals - 1);
         }
 

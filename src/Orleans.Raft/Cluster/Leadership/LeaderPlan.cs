@@ -63,7 +63,10 @@ internal static class LeaderPlan
 
         staying.Sort(
             (left, right) =>
-                Rank(left) - Rank(right) is var order and not 0 ? order : string.CompareOrdinal(left, right)
+            {
+                var order = Rank(left) - Rank(right);
+                return order != 0 ? order : string.CompareOrdinal(left, right);
+            }
         );
         return staying;
 

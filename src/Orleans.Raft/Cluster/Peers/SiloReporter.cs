@@ -125,10 +125,15 @@ internal sealed class SiloReporter(
             var now = settings.Clock.Now;
             MeasureIfDue_Locked(now);
             var isSame = _steady is { } last && (last.Holds, last.Zone) == (placement.HoldsReplicas, placement.Zone);
-            _steady =
-                !isWell ? null
-                : isSame ? _steady
-                : (now, placement.HoldsReplicas, placement.Zone);
+            if (!isWell)
+            {
+                _steady = null;
+            }
+            else if (!isSame)
+            {
+                _steady = (now, placement.HoldsReplicas, placement.Zone);
+            }
+
             return now - (_steady?.Since ?? now);
         }
     }

@@ -64,8 +64,9 @@ internal static class Holders
         && IsNamedLikeFounder(known.Silos, silo);
 
     // The name without its trailing number; null if it has none.
-    private static string? StemOf(string silo) =>
-        silo.TrimEnd('0', '1', '2', '3', '4', '5', '6', '7', '8', '9') is var stem && stem.Length < silo.Length
-            ? stem
-            : null;
+    private static string? StemOf(string silo)
+    {
+        var stem = silo.TrimEnd('0', '1', '2', '3', '4', '5', '6', '7', '8', '9');
+        return stem.Length < silo.Length ? stem : null;
+    }
 }

@@ -135,7 +135,8 @@ internal sealed class PlanDraft(ObservedCluster picture)
     public void Hinder(string reason, RaftGroupId? group = null)
     {
         _obstacles.TryAdd(reason, []);
-        if (group is { } id && _obstacles[reason] is var groups && (groups.Count == 0 || groups[^1] != id))
+        var groups = _obstacles[reason];
+        if (group is { } id && (groups.Count == 0 || groups[^1] != id))
         {
             groups.Add(id);
             _hindered.Add(id);

@@ -25,11 +25,8 @@ internal sealed record FamilySplitting(Func<int> ReadGroups, string? Refusal = n
         var facts = new SplitFacts { Refusal = Refusal ?? (_wasBacked ? WasBacked : "") };
         try
         {
-            facts.Groups = ReadGroups()
-                is var groups
-                    and (FamilySettings.AutomaticGroups or (>= 1 and <= SlotMap.Count))
-                ? groups
-                : 0;
+            var groups = ReadGroups();
+            facts.Groups = groups is FamilySettings.AutomaticGroups or (>= 1 and <= SlotMap.Count) ? groups : 0;
         }
         catch (Exception)
         {

@@ -79,14 +79,15 @@ internal sealed class GroupSizes(
                 )
                 {
                     _sizes.TryRemove(id, out _);
+                    continue;
                 }
-                else if (
-                    (slots ??= family.Slots())[index].Count is var count
-                    && (
-                        _sizes.GetValueOrDefault(id) is not { } last
-                        || (last.Slots, last.Limit) != (count, limit)
-                        || (settings.Clock.Now >= last.Due && last.Index != replica.ReportBriefly().Applied)
-                    )
+
+                slots ??= family.Slots();
+                var count = slots[index].Count;
+                if (
+                    _sizes.GetValueOrDefault(id) is not { } last
+                    || (last.Slots, last.Limit) != (count, limit)
+                    || (settings.Clock.Now >= last.Due && last.Index != replica.ReportBriefly().Applied)
                 )
                 {
                     yield return (replica, count, limit);

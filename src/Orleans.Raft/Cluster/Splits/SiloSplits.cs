@@ -171,9 +171,14 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
     // A value below the family's first one at the silo's start is reported by ReplicaKeeper.
     private void ReportLowered(CatalogFamily family)
     {
+        if (settings.Families.GetValueOrDefault(family.Name) is not { Splitting: { } splitting } own)
+        {
+            return;
+        }
+
+        var groups = splitting.Report().Groups;
         if (
-            settings.Families.GetValueOrDefault(family.Name) is { Splitting: { } splitting } own
-            && splitting.Report().Groups is var groups and > 0
+            groups > 0
             && groups < family.Configured
             && (groups >= family.Groups || groups != own.Groups)
             && _lowered.Add((family.Name, groups))

@@ -60,8 +60,14 @@ internal struct Inflights(int maxMessages, long maxBytes)
     /// <summary>Removes the messages that end at or after <paramref name="index"/>, because they never left.</summary>
     public void TakeBackFrom(long index)
     {
-        while (Count > 0 && _ring[(_start + Count - 1) & (_ring.Length - 1)] is var last && last.Index >= index)
+        while (Count > 0)
         {
+            var last = _ring[(_start + Count - 1) & (_ring.Length - 1)];
+            if (last.Index < index)
+            {
+                break;
+            }
+
             Bytes -= last.Bytes;
             Count--;
         }

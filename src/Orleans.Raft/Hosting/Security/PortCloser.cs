@@ -33,10 +33,14 @@ internal sealed partial class PortCloser(
 
     private PortKeys Keys => _state.Keys;
 
-    private bool IsSettled =>
-        _state.Policy is var policy
-        && policy.Silos == Keys.Best
-        && (!Keys.HasSecret || policy.Secret >= SecretUse.Silos);
+    private bool IsSettled
+    {
+        get
+        {
+            var policy = _state.Policy;
+            return policy.Silos == Keys.Best && (!Keys.HasSecret || policy.Secret >= SecretUse.Silos);
+        }
+    }
 
     private ClusterMember[] Others =>
         [

@@ -92,22 +92,32 @@ internal sealed class PortKeys
     {
         try
         {
-            return new[] { ofTls, ofClustering }
+            var texts = new[] { ofTls, ofClustering }
                 .Where(static one => !string.IsNullOrEmpty(one))
                 .Distinct()
-                .ToArray() switch
+                .ToArray();
+            if (texts is [])
             {
-                [] => null,
-                [var text] when string.IsNullOrWhiteSpace(text) => throw new FormatException(
-                    $"It has only white space. {SecretAdvice}"
-                ),
-                [var text] => new ClusterSecret(text!) is var secret && !(IsSilo && secret.IsOfClient)
-                    ? secret
-                    : throw new FormatException("It is a client's secret, and a silo needs the cluster's."),
-                _ => throw new FormatException(
-                    $"{TlsFiles.Section} and the clustering have different ones. Remove one."
-                ),
-            };
+                return null;
+            }
+
+            if (texts is not [var text])
+            {
+                throw new FormatException($"{TlsFiles.Section} and the clustering have different ones. Remove one.");
+            }
+
+            if (string.IsNullOrWhiteSpace(text))
+            {
+                throw new FormatException($"It has only white space. {SecretAdvice}");
+            }
+
+            var secret = new ClusterSecret(text);
+            if (IsSilo && secret.IsOfClient)
+            {
+                throw new FormatException("It is a client's secret, and a silo needs the cluster's.");
+            }
+
+            return secret;
         }
         catch (FormatException failure)
         {

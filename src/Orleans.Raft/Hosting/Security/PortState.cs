@@ -68,9 +68,11 @@ internal sealed partial class PortState(PortKeys keys, TimeProvider time, ILogge
     }
 
     /// <summary>Whether a silo or client may connect with this protection.</summary>
-    public bool Allows(bool isSilo, Protection protection) =>
-        (isSilo ? Policy.Silos : Policy.Clients) is var least
-        && protection >= (least is Protection.Unknown ? keys.Best : least);
+    public bool Allows(bool isSilo, Protection protection)
+    {
+        var least = isSilo ? Policy.Silos : Policy.Clients;
+        return protection >= (least is Protection.Unknown ? keys.Best : least);
+    }
 
     /// <summary>Whether a silo or client may use the clustering port without knowing the secret.</summary>
     public bool AllowsWithoutSecret(bool isSilo, Protection protection) =>

@@ -89,10 +89,8 @@ internal sealed partial class CallRejections(IServiceProvider services) : IGroup
     // Orleans puts whole stack traces into messages.
     private static string Shorten(string message)
     {
-        var line = message.AsSpan(
-            0,
-            message.AsSpan().IndexOfAny('\r', '\n') is var end and >= 0 ? end : message.Length
-        );
+        var end = message.AsSpan().IndexOfAny('\r', '\n');
+        var line = message.AsSpan(0, end >= 0 ? end : message.Length);
         return line.Length <= MaxCauseLength ? line.ToString() : $"{line[..MaxCauseLength]}…";
     }
 

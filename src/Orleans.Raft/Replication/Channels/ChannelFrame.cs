@@ -50,10 +50,8 @@ internal readonly record struct ChannelFrame(ChannelItem Item, int Size, Channel
     /// <summary>A frame of a group client or for one.</summary>
     public static ChannelFrame Of(ChannelItem addresses, ChannelItemKind kind, ReadOnlyMemory<byte> body)
     {
-        var channelClass =
-            kind == ChannelItemKind.SnapshotPart ? ChannelClass.Part
-            : body.Length > ControlBytes ? ChannelClass.Load
-            : ChannelClass.Control;
+        var bySize = body.Length > ControlBytes ? ChannelClass.Load : ChannelClass.Control;
+        var channelClass = kind == ChannelItemKind.SnapshotPart ? ChannelClass.Part : bySize;
         return new(addresses with { Kind = kind, Body = body }, body.Length + Overhead, channelClass);
     }
 

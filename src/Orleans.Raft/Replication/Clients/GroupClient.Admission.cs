@@ -55,16 +55,23 @@ internal sealed partial class GroupClient
 
         var line = LineOf_Locked(isWrite);
         var what = isWrite ? "commands" : "reads";
+        string? reason = null;
+        if (line.Count >= _settings.MaxWaiting)
+        {
+            reason = $"{line.Count} {what} of this silo wait already; the limit is {_settings.MaxWaiting}.";
+        }
+        else if (_settings.Admission is { IsCrowded: true } admission && !IsSpared(admission, line, request))
+        {
+            if (admission.IsFullFor(caller))
+            {
+                reason = $"{what} arrive faster than they are done, and the silo has no memory for more to wait.";
+            }
+            else if (!caller.IsUnrepeated && line.Length >= line.Backlog.Limit && line.IsMoving(_clock.Now))
+            {
+                reason = $"{what} arrive faster than the group can do them.";
+            }
+        }
 
-        var reason =
-            line.Count >= _settings.MaxWaiting
-                ? $"{line.Count} {what} of this silo wait already; the limit is {_settings.MaxWaiting}."
-            : _settings.Admission is not { IsCrowded: true } admission || IsSpared(admission, line, request) ? null
-            : admission.IsFullFor(caller)
-                ? $"{what} arrive faster than they are done, and the silo has no memory for more to wait."
-            : !caller.IsUnrepeated && line.Length >= line.Backlog.Limit && line.IsMoving(_clock.Now)
-                ? $"{what} arrive faster than the group can do them."
-            : null;
         if (reason is null)
         {
             return null;

@@ -257,10 +257,15 @@ internal sealed partial class GroupClient
         var mayUseLocal = read.Only.IsNone && _routes.ReadsLocally && !read.AvoidsLocal && !read.HasLost(_routes.Local);
         read.IsDiverted = mayUseLocal && !read.SkipsLine && _routes.PrefersLeader && MayDivert_Locked(read);
         var useLocal = mayUseLocal && !read.IsDiverted;
-        read.To =
-            useLocal ? _routes.Local
-            : read.Only.IsNone ? Target_Locked()
-            : read.Only;
+        if (useLocal)
+        {
+            read.To = _routes.Local;
+        }
+        else
+        {
+            read.To = read.Only.IsNone ? Target_Locked() : read.Only;
+        }
+
         if (read.Only.IsNone && read.HasLost(read.To))
         {
             read.To = NextOther_Locked(read);
@@ -282,8 +287,13 @@ internal sealed partial class GroupClient
         !_leader.IsNone && _leader != _routes.Local && !read.HasLost(_leader) && _clock.Now >= _own.DivertsFrom;
 
     // The leader is busy, its disk hangs, or the answer fits no message. The own replica may have none of these troubles.
-    private void OnUnanswered_Locked(OpenRead read) =>
-        _own.DivertsFrom = read.IsDiverted ? _clock.Now + (10 * _settings.ResendAfter) : _own.DivertsFrom;
+    private void OnUnanswered_Locked(OpenRead read)
+    {
+        if (read.IsDiverted)
+        {
+            _own.DivertsFrom = _clock.Now + (10 * _settings.ResendAfter);
+        }
+    }
 
     // One silent replica may be down. Several are more likely slow, and repeats would make them slower, so the delay
     // doubles.

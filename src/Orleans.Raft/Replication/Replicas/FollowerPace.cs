@@ -25,6 +25,9 @@ internal sealed class FollowerPace(string silo)
     public void Add(TimeSpan trip) => Usual = Usual == TimeSpan.Zero ? trip : Usual + ((trip - Usual) / 8);
 
     /// <summary>Whether leaders should rather rely on this silo than on another.</summary>
-    public bool IsBefore(FollowerPace other) =>
-        Rank.CompareTo(other.Rank) is var order and not 0 ? order < 0 : string.CompareOrdinal(_silo, other._silo) < 0;
+    public bool IsBefore(FollowerPace other)
+    {
+        var order = Rank.CompareTo(other.Rank);
+        return order != 0 ? order < 0 : string.CompareOrdinal(_silo, other._silo) < 0;
+    }
 }

@@ -74,11 +74,19 @@ internal sealed class SnapshotTraffic(int limit, long bytesPerSecond)
             if (now - at >= Period)
             {
                 var isBusy = status.LastSequence - sequence >= BusySyncsPerSecond * (now - at).TotalSeconds;
-                _rate =
-                    isLogTooLarge ? 0
-                    : _isLogSlow ? (double)bytesPerSecond / SlowLogPart
-                    : isBusy ? bytesPerSecond
-                    : 0;
+                if (isLogTooLarge)
+                {
+                    _rate = 0;
+                }
+                else if (_isLogSlow)
+                {
+                    _rate = (double)bytesPerSecond / SlowLogPart;
+                }
+                else
+                {
+                    _rate = isBusy ? bytesPerSecond : 0;
+                }
+
                 _period = (now, status.LastSequence);
                 _isLogSlow = false;
             }

@@ -292,10 +292,11 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         StateKeys.WriteUser(full, key);
         try
         {
-            var value =
-                _loaded is not null && _loaded.TryTake(full, out var loaded) ? loaded
-                : _machine is IZeroCopyStateMachine ? Batch.Peek(full)
-                : Batch.Get(full);
+            if (_loaded is null || !_loaded.TryTake(full, out var value))
+            {
+                value = _machine is IZeroCopyStateMachine ? Batch.Peek(full) : Batch.Get(full);
+            }
+
             _lastRead = value is null ? default : (KeyComparer.Instance.GetHashCode(key), value.Length);
             return value;
         }

@@ -62,8 +62,13 @@ internal sealed class OutboxCall
     }
 
     /// <summary>Records a fate, unless a graver one is recorded.</summary>
-    public void Record(StagedEvents outbox, CallEventsOutcome fate) =>
-        this[outbox] = fate > this[outbox] ? fate : this[outbox];
+    public void Record(StagedEvents outbox, CallEventsOutcome fate)
+    {
+        if (fate > this[outbox])
+        {
+            this[outbox] = fate;
+        }
+    }
 
     private void OnTurn() => Interlocked.Increment(ref _turns);
 }

@@ -269,13 +269,17 @@ internal sealed class StagedEvents : IStagedAttachments
         }
 
         // The cancellation is that of another call, whose write has taken these commits along.
-        var reason =
-            exception is not OperationCanceledException ? exception
-            : taken.Unknown is null ? Overtaken()
-            : new OutcomeUnknownException(
-                $"The write of state '{StateName}' was cancelled by another call.",
-                exception
-            );
+        var reason = exception;
+        if (exception is OperationCanceledException)
+        {
+            reason = taken.Unknown is null
+                ? Overtaken()
+                : new OutcomeUnknownException(
+                    $"The write of state '{StateName}' was cancelled by another call.",
+                    exception
+                );
+        }
+
         foreach (var commit in Enumerable.Reverse(taken.Commits))
         {
             commit.Fail(this, reason, isReplaced: false);
@@ -317,10 +321,8 @@ internal sealed class StagedEvents : IStagedAttachments
         HasState = encoded is not [];
         if (_events.TryDecode(encoded, out var isStale))
         {
-            _memory =
-                isStale ? Memory.Stale
-                : Count > 0 ? Memory.Unwritten
-                : Memory.Current;
+            var fresh = Count > 0 ? Memory.Unwritten : Memory.Current;
+            _memory = isStale ? Memory.Stale : fresh;
         }
     }
 

@@ -58,6 +58,19 @@ internal sealed partial class GrainPeers(ParticipantId self, IGrainFactory grain
     /// <inheritdoc/>
     public void Report(StalledLock stalled) => ReportAsync(stalled).Ignore();
 
+    // A serializer's or a selector's own exception may not be one that the manager's silo can read.
+    private static Exception AsReadable(Exception cause)
+    {
+        if (cause is RaftException { InnerException: null })
+        {
+            return cause;
+        }
+
+        return WriteOutcome.IsPassing(cause)
+            ? new RaftUnavailableException(cause.Message)
+            : new RaftException(cause.Message);
+    }
+
     private async Task ReportAsync(StalledLock stalled)
     {
         try
@@ -85,13 +98,7 @@ internal sealed partial class GrainPeers(ParticipantId self, IGrainFactory grain
             RequestContext.Clear();
             if (cause is not null && target.IsOurs())
             {
-                // A serializer's or a selector's own exception may not be one that the manager's silo can read.
-                RequestContext.Set(
-                    CauseKey,
-                    cause is RaftException { InnerException: null } ? cause
-                        : WriteOutcome.IsPassing(cause) ? new RaftUnavailableException(cause.Message)
-                        : new RaftException(cause.Message)
-                );
+                RequestContext.Set(CauseKey, AsReadable(cause));
             }
 
             await call.SendAsync(grains, target.Reference, [target.Name, .. arguments]);

@@ -60,10 +60,13 @@ internal sealed class UniqueWrites(
     {
         // A builder may have given the record its index keys since it was read without them.
         var known = _held.GetOrCreateValue(state);
-        var held =
-            command.Precondition.AcceptsAbsence ? default
-            : Array.TrueForAll(IndexesOf(id), one => HeldIn(known.Value, one) is not null) ? known.Value
-            : command.IndexKeys;
+        ReadOnlyMemory<byte> held = default;
+        if (!command.Precondition.AcceptsAbsence)
+        {
+            var isKnown = Array.TrueForAll(IndexesOf(id), one => HeldIn(known.Value, one) is not null);
+            held = isKnown ? known.Value : command.IndexKeys;
+        }
+
         var answer = await SendAsync(id, command, held, searches: true, send, cancellationToken);
         if (answer.Result is GrainResult.Written)
         {

@@ -72,13 +72,17 @@ internal readonly record struct GrainRecord(
     /// <summary>Checks the payload and unpacks it. Returns what is wrong with it, or else null.</summary>
     public string? Open(out UnpackedState state)
     {
-        var damage = Damage;
-        var opened =
-            damage is not null ? null
-            : Operation.Serializer.IsPacked ? Envelope.TryOpen(Payload)
+        if (Damage is { } damage)
+        {
+            state = default;
+            return damage;
+        }
+
+        var opened = Operation.Serializer.IsPacked
+            ? Envelope.TryOpen(Payload)
             : new UnpackedState(Operation.Serializer, Payload);
         state = opened ?? default;
-        return opened is null ? damage ?? "it can't be unpacked. Restore the state from a backup" : null;
+        return opened is null ? "it can't be unpacked. Restore the state from a backup" : null;
     }
 
     /// <inheritdoc/>

@@ -61,11 +61,8 @@ internal static class RecordRow
         var indexKeys = record.IndexKeys.IsEmpty && link == 0 ? 0 : sizeof(int) + record.IndexKeys.Length;
         var bytes = new byte[HeaderSize + indexKeys + link + (withPayload ? record.Payload.Length : 0)];
         var writer = new ByteWriter(bytes);
-        writer.Byte(
-            link > 0 ? FormatWithBase
-            : indexKeys == 0 ? GrainCommand.Format
-            : FormatWithIndexKeys
-        );
+        var unlinkedFormat = indexKeys == 0 ? GrainCommand.Format : FormatWithIndexKeys;
+        writer.Byte(link > 0 ? FormatWithBase : unlinkedFormat);
         writer.Byte((byte)((record.Exists ? ExistsFlag : 0) | (withPayload ? PayloadFlag : 0)));
         writer.Version(record.Version);
         writer.Operation(record.Operation);

@@ -120,11 +120,11 @@ internal static class SplitRule
             if ((WhyNever(draft.Silos, family, own) ?? WhyNotNow(group, family)) is { } obstacle)
             {
                 draft.Hinder($"a split is due, because {reason}, but {obstacle}", group.Id);
+                continue;
             }
-            else if (
-                StepOf(group, own, count, reason, isWanted ? Math.Max(configured, 0) : 0) is var step
-                && draft.Add(step.Event, step.Steps)
-            )
+
+            var step = StepOf(group, own, count, reason, isWanted ? Math.Max(configured, 0) : 0);
+            if (draft.Add(step.Event, step.Steps))
             {
                 group.HasStep = true;
                 count = count + 1;
