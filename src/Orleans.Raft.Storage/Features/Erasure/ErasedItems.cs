@@ -1,16 +1,25 @@
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Streams;
 
 namespace Orleans.Raft.Storage.Erasure;
 
 /// <summary>Finds, counts and deletes all that the silo's features store for the grains of an erasure.</summary>
-internal sealed class ErasedItems(IServiceProvider services)
+internal sealed class ErasedItems(
+    Deferred<IEnumerable<ErasedStates>> providers,
+    Deferred<IEnumerable<EventEraser>> streamProviders,
+    Deferred<IEnumerable<IJournalList>> journals,
+    Deferred<IEnumerable<IOrphanSource>> orphanSources
+)
 {
-    public ErasedStates[] Providers => field ??= [.. services.GetServices<ErasedStates>()];
+    public ErasedStates[] Providers => field ??= [.. providers.Value];
 
-    public EventEraser[] StreamProviders => field ??= [.. services.GetServices<EventEraser>()];
+    public EventEraser[] StreamProviders => field ??= [.. streamProviders.Value];
+
+    public IEnumerable<IJournalList> Journals => journals.Value;
+
+    public IEnumerable<IOrphanSource> OrphanSources => orphanSources.Value;
 
     /// <summary>Counts all but the events, and passes the grain of each item to an action.</summary>
     public async Task<RaftErasedItems[]> CountAsync(
@@ -66,9 +75,7 @@ internal sealed class ErasedItems(IServiceProvider services)
     public Task RemoveLeftoversAsync(ErasureTarget target, CancellationToken cancellationToken) =>
         Task.WhenAll([
             .. Providers.Select(provider => provider.AwaitLeftoversAsync(cancellationToken)),
-            .. services
-                .GetServices<IJournalList>()
-                .Select(list => list.RemoveLeftoversAsync(target.Covers, cancellationToken)),
+            .. Journals.Select(list => list.RemoveLeftoversAsync(target.Covers, cancellationToken)),
         ]);
 
     /// <summary>Counts the events, and erases them if it is to.</summary>
@@ -94,14 +101,9 @@ internal sealed class ErasedItems(IServiceProvider services)
         ErasureTarget target,
         CancellationToken cancellationToken
     ) =>
-        services
-            .GetServices<IOrphanSource>()
+        OrphanSources
             .Select(source => (Kind: source.Kind.Name, Items: source.ReadAsync(cancellationToken)))
-            .Concat(
-                services
-                    .GetServices<IJournalList>()
-                    .Select(list => (Kind: "journals", Items: list.ReadItemsAsync(cancellationToken)))
-            )
+            .Concat(Journals.Select(list => (Kind: "journals", Items: list.ReadItemsAsync(cancellationToken))))
             .Select(source => (source.Kind, source.Items.Where(item => target.Covers(item.Grain))))
             .Concat(Providers.Select(provider => ("states", provider.ReadAsync(target, cancellationToken))));
 }

@@ -1,8 +1,6 @@
 using System.Runtime.CompilerServices;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
-using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Outbox;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
@@ -13,9 +11,14 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Erasure;
 
 /// <summary>One grain storage provider's part in an erasure.</summary>
-/// <param name="provider">Its name.</param>
-/// <param name="services">The silo's services.</param>
-internal sealed class ErasedStates(string provider, IServiceProvider services)
+internal sealed class ErasedStates(
+    string provider,
+    GroupRouter router,
+    StateAccess states,
+    LocalIndexes indexes,
+    ReservationGroups reservations,
+    TimeProvider time
+)
 {
     private const int PageBytes = 64 << 10;
     private const RaftReadOptions Current = RaftReadOptions.Linearizable;
@@ -23,10 +26,6 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     // An attempt of the erasure ends after so long, and reports what it waits for.
     private static readonly TimeSpan WaitLimit = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
-
-    private readonly GroupRouter _router = services.GetRequiredKeyedService<GroupRouter>(provider);
-    private readonly StateAccess _states = services.GetRequiredKeyedService<StateAccess>(provider);
-    private readonly TimeProvider _time = SiloTime.Of(services);
 
     public string Name => provider;
 
@@ -37,13 +36,13 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     public TimeSpan? FeedRetention { get; init; }
 
     /// <summary>Throws while a move leaves states in another grain storage.</summary>
-    public void RequireWhole() => MigrationHost.RequireWhole(services, provider);
+    public required Action RequireWhole { get; init; }
 
     /// <summary>The groups that have its <see cref="ErasureRecords"/>.</summary>
-    public GroupRouter Router => _router;
+    public GroupRouter Router => router;
 
     /// <summary>False while a move leaves states in another grain storage.</summary>
-    public bool IsWhole => MigrationHost.IsWhole(services, provider);
+    public required Func<bool> IsWhole { get; init; }
 
     /// <summary>What a restore writes in place of a record of its backup; null for nothing.</summary>
     public RaftStateRecord? Filter(RaftStateRecord record, ErasedKeys erased)
@@ -55,14 +54,14 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
 
         // The other grains of a transaction may still have to learn that it has committed.
         return IsOfApplication(record.GrainId) && erased.Contains(record.GrainId)
-            ? _states.KeepOnlyCommits(record)
+            ? states.KeepOnlyCommits(record)
             : record;
     }
 
     /// <summary>Whether it has a state of a grain type.</summary>
     public async Task<bool> HasStatesAsync(GrainType type, CancellationToken cancellationToken) =>
         await new StateRange(type, default)
-            .ReadAsync(await _router.OwnersAsync(cancellationToken), pageBytes: 1, Current, cancellationToken)
+            .ReadAsync(await router.OwnersAsync(cancellationToken), pageBytes: 1, Current, cancellationToken)
             .AnyAsync(cancellationToken);
 
     /// <summary>The grains' states. Those of Orleans' own grains for subscriptions are left to the streams.</summary>
@@ -72,7 +71,7 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     )
     {
         RequireWhole();
-        var owners = await _router.OwnersAsync(cancellationToken);
+        var owners = await router.OwnersAsync(cancellationToken);
         var range = new StateRange(target.GrainType, target.Key);
         await foreach (var (_, item) in range.ReadAsync(owners, PageBytes, Current, cancellationToken))
         {
@@ -82,7 +81,7 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
                 && IsOfApplication(grain)
             )
             {
-                yield return new(grain, token => _states.TryClearAsync(new(grain, name), item.Record, token));
+                yield return new(grain, token => states.TryClearAsync(new(grain, name), item.Record, token));
             }
         }
     }
@@ -94,8 +93,8 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     /// <exception cref="RaftException">That has not happened in time.</exception>
     public async Task AwaitLeftoversAsync(CancellationToken cancellationToken)
     {
-        var owners = await _router.OwnersAsync(cancellationToken);
-        var limit = Deadline.After(WaitLimit, _time);
+        var owners = await router.OwnersAsync(cancellationToken);
+        var limit = Deadline.After(WaitLimit, time);
         foreach (var (group, _) in owners.PartsOf(SlotMap.All))
         {
             var pending = await ReadLanesAsync(group, cancellationToken);
@@ -158,13 +157,9 @@ internal sealed class ErasedStates(string provider, IServiceProvider services)
     // The reservation of a unique value has the value and the grain's key.
     private async Task ReleaseValuesAsync(IRaftGroup group, CancellationToken cancellationToken)
     {
-        var indexes = services.GetRequiredKeyedService<LocalIndexes>(provider).All;
-        foreach (var index in indexes.Where(static one => one.Stored.IsUnique))
+        foreach (var index in indexes.All.Where(static one => one.Stored.IsUnique))
         {
-            var sweep = new ReservationSweep(
-                services.GetRequiredKeyedService<ReservationGroups>(provider),
-                index.Stored
-            );
+            var sweep = new ReservationSweep(reservations, index.Stored);
             for (var hasMore = true; hasMore; )
             {
                 var page = await group.ReadAsync(sweep.Query, Current, cancellationToken);

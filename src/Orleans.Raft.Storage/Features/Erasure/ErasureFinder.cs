@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
@@ -51,11 +50,10 @@ internal sealed class KnownErasures
 /// Finds the erasures that concern a backup (docs/safety/data.md#repeated-erasures). It reads the
 /// <see cref="ErasureList"/> beside the backup and in this silo's own place, and the entries of the running cluster.
 /// </summary>
-internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider services) : IErasureFinder
+internal sealed partial class ErasureFinder(ErasedItems items, BackupContext silo, RaftErasures erasures)
+    : IErasureFinder
 {
     private static readonly TimeSpan ListingLimit = TimeSpan.FromSeconds(30);
-
-    private BackupContext Silo => services.GetRequiredService<BackupContext>();
 
     /// <inheritdoc/>
     public async Task<IRepeatedErasures> FindAsync(
@@ -82,7 +80,7 @@ internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider 
             }
         }
 
-        return new RepeatedErasures(known, known.After(backup.Time, inBackup.Contains), groups, services);
+        return new RepeatedErasures(known, known.After(backup.Time, inBackup.Contains), groups, items, silo, erasures);
     }
 
     /// <summary>The erasures that the restore of one provider must repeat. It logs how many, and any doubt.</summary>
@@ -132,7 +130,7 @@ internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider 
     )
     {
         var known = new KnownErasures();
-        foreach (var sink in new[] { source, Silo.Sink }.OfType<IRaftBackupSink>().Distinct())
+        foreach (var sink in new[] { source, silo.Sink }.OfType<IRaftBackupSink>().Distinct())
         {
             var folders = await ListAsync(sink, known, cancellationToken);
 
@@ -143,7 +141,7 @@ internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider 
                 var listed = await ErasureList.ReadAsync(sink, folder, cancellationToken);
                 if (
                     listed is not null
-                    && (listed.Entry.ServiceId == serviceId || listed.Entry.ServiceId == Silo.ServiceId)
+                    && (listed.Entry.ServiceId == serviceId || listed.Entry.ServiceId == silo.ServiceId)
                 )
                 {
                     known.HasList |= listed.Entry.ServiceId == serviceId;
@@ -159,7 +157,7 @@ internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider 
     /// <summary>Adds the entries that some providers of this cluster have.</summary>
     public async Task AddOwnAsync(KnownErasures known, Func<string, bool> isAsked, CancellationToken cancellationToken)
     {
-        foreach (var provider in items.Providers.Where(one => isAsked(one.Name) && one.IsWhole))
+        foreach (var provider in items.Providers.Where(one => isAsked(one.Name) && one.IsWhole()))
         {
             try
             {
@@ -179,7 +177,7 @@ internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider 
     {
         ErasureEntry[] later = [.. known.Entries.Where(isLater)];
         var level = known.Warning is null ? LogLevel.Information : LogLevel.Warning;
-        LogRepeats(Silo.Logger, level, family, later.Length, known.Warning ?? "");
+        LogRepeats(silo.Logger, level, family, later.Length, known.Warning ?? "");
         return later;
     }
 
@@ -195,7 +193,7 @@ internal sealed partial class ErasureFinder(ErasedItems items, IServiceProvider 
             listing.Ignore();
             return
             [
-                .. (await listing.WaitAsync(ListingLimit, Silo.Time, cancellationToken)).Where(ErasureFolder.IsName),
+                .. (await listing.WaitAsync(ListingLimit, silo.Time, cancellationToken)).Where(ErasureFolder.IsName),
             ];
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Google.Protobuf;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.States;
@@ -13,7 +12,12 @@ namespace Orleans.Raft.Storage.Erasure;
 /// The steps of an erasure that each silo takes itself, both ends. A step may take hours, so a silo runs it in the
 /// background, and the same request is sent until the answer says that it is done.
 /// </summary>
-internal sealed class ErasurePeers(IFeatureHost raft, LocalActivations activations, IServiceProvider services)
+internal sealed class ErasurePeers(
+    IFeatureHost raft,
+    LocalActivations activations,
+    BackupContext backups,
+    GrainKeys keys
+)
 {
     private const int MaxSteps = 256;
 
@@ -64,11 +68,12 @@ internal sealed class ErasurePeers(IFeatureHost raft, LocalActivations activatio
         lock (_steps)
         {
             // Those that were not asked for again are of a silo that has crashed.
-            foreach (
-                var ended in _steps.Count < MaxSteps ? [] : _steps.Where(static one => one.Value.IsCompleted).ToList()
-            )
+            if (_steps.Count >= MaxSteps)
             {
-                _steps.Remove(ended.Key);
+                foreach (var ended in _steps.Where(static one => one.Value.IsCompleted).ToList())
+                {
+                    _steps.Remove(ended.Key);
+                }
             }
 
             if (!_steps.TryGetValue(request.Id, out running))
@@ -129,7 +134,7 @@ internal sealed class ErasurePeers(IFeatureHost raft, LocalActivations activatio
 
     private async Task ListAsync(ListedErasure erasure, CancellationToken stopping)
     {
-        if (services.GetRequiredService<BackupContext>().Sink is not { } sink)
+        if (backups.Sink is not { } sink)
         {
             return;
         }
@@ -148,7 +153,6 @@ internal sealed class ErasurePeers(IFeatureHost raft, LocalActivations activatio
     // A prefix may also match the keys of Orleans' grains, and those of the replicas.
     private async Task DeactivateAsync(ErasureTarget target, CancellationToken stopping)
     {
-        var keys = new GrainKeys(services);
         var active = activations
             .All.Where(one => target.Covers(one.GrainId))
             .Where(one => keys.ClassOf($"{one.GrainId.Type}") is { } grain && StateComparison.IsOfApplication(grain))

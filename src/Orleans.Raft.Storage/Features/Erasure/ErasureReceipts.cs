@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Backup;
@@ -24,12 +23,10 @@ internal sealed record StoredReceipt(
 }
 
 /// <summary>Writes and reads receipts. Every provider has all of them, so that none is lost when one is dropped.</summary>
-internal sealed class ErasureReceipts(ErasedItems items, IServiceProvider services)
+internal sealed class ErasureReceipts(ErasedItems items, BackupService backups, IOptions<RaftEngineOptions> engine)
 {
-    private BackupService Backups => services.GetRequiredService<BackupService>();
-
     private IEnumerable<GroupRouter> Routers =>
-        items.Providers.Where(static one => one.IsWhole).Select(static one => one.Router);
+        items.Providers.Where(static one => one.IsWhole()).Select(static one => one.Router);
 
     /// <summary>The receipt of an erasure that has deleted all.</summary>
     public StoredReceipt Compose(ErasureJob job, DateTimeOffset completed) =>
@@ -74,7 +71,7 @@ internal sealed class ErasureReceipts(ErasedItems items, IServiceProvider servic
     /// <summary>Adds the backups that have the erased data by now.</summary>
     public async Task<RaftErasureReceipt[]> ShowAsync(IEnumerable<StoredReceipt> receipts)
     {
-        var places = await Backups.Peers.ListAsync();
+        var places = await backups.Peers.ListAsync();
         return
         [
             .. receipts.Select(receipt => new RaftErasureReceipt
@@ -95,8 +92,7 @@ internal sealed class ErasureReceipts(ErasedItems items, IServiceProvider servic
     // Whatever the groups delete leaves the files with the next rewrite.
     private IEnumerable<RaftRemnant> FindKeys(ErasureJob job, DateTimeOffset completed)
     {
-        var rewritten =
-            completed + services.GetRequiredService<IOptions<RaftEngineOptions>>().Value.DeletedDataRetention;
+        var rewritten = completed + engine.Value.DeletedDataRetention;
         yield return new("The erasure's own entry in the log of the catalog", rewritten);
         foreach (var provider in items.Providers)
         {
@@ -110,7 +106,7 @@ internal sealed class ErasureReceipts(ErasedItems items, IServiceProvider servic
             );
         }
 
-        if (services.GetServices<IOrphanSource>().Any(static source => source.Kind == OrphanKind.Jobs))
+        if (items.OrphanSources.Any(static source => source.Kind == OrphanKind.Jobs))
         {
             yield return new("The journals of durable jobs, until the last job of a shard has run", Until: null);
         }
@@ -136,7 +132,7 @@ internal sealed class ErasureReceipts(ErasedItems items, IServiceProvider servic
         }
 
         // The schedule deletes a backup once it has taken enough later ones, and its increments are no longer promised.
-        var options = Backups.Silo.Options;
+        var options = backups.Silo.Options;
         var kept = options.Interval * (options.Keep + 1);
         if (options.KeepIncrements + (2 * options.Interval) is { } promised && promised > kept)
         {
@@ -147,7 +143,7 @@ internal sealed class ErasureReceipts(ErasedItems items, IServiceProvider servic
             .Backups.Where(backup => backup.Time <= deleted)
             .Select(backup => new RaftRemnant(
                 $"{backup.Name} in {place.Place}",
-                backup.IsScheduled && backup.Cluster == Backups.Silo.Cluster ? backup.Time + kept : null
+                backup.IsScheduled && backup.Cluster == backups.Silo.Cluster ? backup.Time + kept : null
             ));
     }
 }

@@ -1,6 +1,9 @@
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Unique;
 
 namespace Orleans.Raft.Storage.Erasure;
 
@@ -20,9 +23,19 @@ internal static class ErasureRegistration
         RaftErasures.AddTo(services);
         services.AddSingleton(silo =>
         {
-            var options = new ProviderParts(silo, name).Options;
-            return new ErasedStates(name, silo)
+            var parts = new ProviderParts(silo, name);
+            var options = parts.Options;
+            return new ErasedStates(
+                name,
+                parts.Router,
+                parts.Own<StateAccess>(),
+                parts.Own<LocalIndexes>(),
+                parts.Own<ReservationGroups>(),
+                parts.Time
+            )
             {
+                RequireWhole = () => MigrationHost.RequireWhole(silo, name),
+                IsWhole = () => MigrationHost.IsWhole(silo, name),
                 KeyRetention = options.Move is null ? longestLifeOf(options.ClearedStateRetention) : null,
                 FeedRetention = longestLifeOf(options.ChangeRetention),
             };

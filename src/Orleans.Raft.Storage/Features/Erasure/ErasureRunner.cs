@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -28,7 +27,9 @@ internal sealed partial class ErasureRunner(
     ErasedItems items,
     ErasurePeers peers,
     ErasureReceipts receipts,
-    IServiceProvider services,
+    BackupContext backups,
+    Deferred<IEnumerable<IBackupFamily>> backupFamilies,
+    Deferred<IEnumerable<RaftGroupFamily>> groupFamilies,
     ILogger<ErasureRunner> logger
 ) : ILifecycleParticipant<ISiloLifecycle>, IHealthFindings
 {
@@ -172,7 +173,7 @@ internal sealed partial class ErasureRunner(
         return ErasureEntry.Of(salt, target.GrainType, target.Key) with
         {
             Id = job.Id,
-            ServiceId = services.GetRequiredService<BackupContext>().ServiceId,
+            ServiceId = backups.ServiceId,
             Types = target.Types,
             Streams = Array.ConvertAll(target.Streams, stream => ErasureEntry.HashOf(salt, stream.Provider, stream.Id)),
             Deleted = job.Deleted,
@@ -285,7 +286,7 @@ internal sealed partial class ErasureRunner(
     private async Task RewriteAsync(CancellationToken stopping)
     {
         await RequireSteadyAsync(stopping);
-        var families = services.GetServices<IBackupFamily>().Select(static family => family.Name).ToList();
+        var families = backupFamilies.Value.Select(static family => family.Name).ToList();
         foreach (var step in (Step[])[Step.CatchUp, Step.CutLogs, Step.Rewrite])
         {
             var request = new ErasureRequest { Step = step, Families = { families } };
@@ -310,7 +311,7 @@ internal sealed partial class ErasureRunner(
     {
         var catalog = await raft.ReadCatalogAsync(stopping);
         store.RequireOpen();
-        var known = services.GetServices<RaftGroupFamily>().Select(static family => family.Name).ToHashSet();
+        var known = groupFamilies.Value.Select(static family => family.Name).ToHashSet();
         foreach (var family in catalog.Families)
         {
             if (!known.Contains(family.Name))

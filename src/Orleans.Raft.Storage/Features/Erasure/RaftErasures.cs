@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Backup;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Erasure;
@@ -13,7 +14,8 @@ internal sealed class RaftErasures(
     ErasureStore store,
     ErasedItems items,
     ErasureReceipts receipts,
-    IServiceProvider services
+    GrainKeys keys,
+    Deferred<IClusterManifestProvider> manifests
 ) : IRaftErasures
 {
     private const int MaxRunning = 32;
@@ -202,10 +204,8 @@ internal sealed class RaftErasures(
     }
 
     private async Task<bool> IsKnownAsync(GrainType type, CancellationToken cancellationToken) =>
-        new GrainKeys(services).ClassOf($"{type}") is not null
-        || services
-            .GetRequiredService<IClusterManifestProvider>()
-            .Current.AllGrainManifests.Any(manifest => manifest.Grains.ContainsKey(type))
+        keys.ClassOf($"{type}") is not null
+        || manifests.Value.Current.AllGrainManifests.Any(manifest => manifest.Grains.ContainsKey(type))
         || await items
             .Providers.ToAsyncEnumerable()
             .AnyAsync(async (provider, token) => await provider.HasStatesAsync(type, token), cancellationToken);

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Rows;
@@ -17,16 +16,18 @@ namespace Orleans.Raft.Storage.Erasure;
 /// <param name="known">What was found.</param>
 /// <param name="erased">Those erasures that came after the backup.</param>
 /// <param name="groups">The restored groups of a cluster that is in use; null for an empty cluster.</param>
-/// <param name="services">The silo's services.</param>
+/// <param name="items">What the silo's features store.</param>
+/// <param name="silo">The silo that restores.</param>
+/// <param name="erasures">Starts the erasure that removes the rest from the silos' files.</param>
 internal sealed partial class RepeatedErasures(
     KnownErasures known,
     ErasedKeys erased,
     RaftGroupId[]? groups,
-    IServiceProvider services
+    ErasedItems items,
+    BackupContext silo,
+    RaftErasures erasures
 ) : IRepeatedErasures
 {
-    private readonly ErasedItems _items = services.GetRequiredService<ErasedItems>();
-    private readonly BackupContext _silo = services.GetRequiredService<BackupContext>();
     private readonly List<RaftErasedItems> _found = [];
     private readonly Queue<GrainItem> _unended = [];
 
@@ -46,7 +47,7 @@ internal sealed partial class RepeatedErasures(
             return erased.Contains(record.GrainId) ? null : record;
         }
 
-        var provider = Array.Find(_items.Providers, one => one.Name == part.Name);
+        var provider = Array.Find(items.Providers, one => one.Name == part.Name);
         return provider is null ? record : provider.Filter(record, erased);
     }
 
@@ -59,7 +60,7 @@ internal sealed partial class RepeatedErasures(
         }
 
         await RememberAsync(cancellationToken);
-        foreach (var list in services.GetServices<IJournalList>())
+        foreach (var list in items.Journals)
         {
             var (journals, jobs) = await list.EraseRestoredAsync(erased.Contains, IsRestored, cancellationToken);
             Count("journals", journals);
@@ -72,7 +73,7 @@ internal sealed partial class RepeatedErasures(
             return;
         }
 
-        foreach (var provider in _items.StreamProviders)
+        foreach (var provider in items.StreamProviders)
         {
             var filter = new EventFilter(
                 stream => erased.Contains(provider.Name, stream),
@@ -84,11 +85,7 @@ internal sealed partial class RepeatedErasures(
             );
         }
 
-        foreach (
-            var source in services
-                .GetServices<IOrphanSource>()
-                .Where(static one => one.Kind == OrphanKind.Subscriptions)
-        )
+        foreach (var source in items.OrphanSources.Where(static one => one.Kind == OrphanKind.Subscriptions))
         {
             var own = source.ReadAsync(cancellationToken).Where(item => erased.Contains(item.Grain));
             EndLater(source.Kind, await own.ToListAsync(cancellationToken));
@@ -101,13 +98,13 @@ internal sealed partial class RepeatedErasures(
         var warning = known.Warning;
         if (
             Fingerprint is not null
-            && await _silo.RetryAsync(TryEndAsync, progress: null, cancellationToken) is { } failure
+            && await silo.RetryAsync(TryEndAsync, progress: null, cancellationToken) is { } failure
         )
         {
             warning = $"{warning} Erased grains may still have subscriptions and empty jobs: {failure}".TrimStart();
         }
 
-        LogRepeated(_silo.Logger, restored.Name, erased.Entries.Count, warning);
+        LogRepeated(silo.Logger, restored.Name, erased.Entries.Count, warning);
         return restored with { RepeatedErasures = erased.Entries.Count, ErasureWarning = warning };
 
         async Task<string?> TryEndAsync()
@@ -129,7 +126,7 @@ internal sealed partial class RepeatedErasures(
     // So that imports leave the grains out, and the receipts can be shown.
     private async Task RememberAsync(CancellationToken cancellationToken)
     {
-        var routers = _items.Providers.Where(IsToRemember).Select(static one => one.Router).ToList();
+        var routers = items.Providers.Where(IsToRemember).Select(static one => one.Router).ToList();
         foreach (var entry in erased.Entries.Where(static one => one.Deleted is not null))
         {
             await Task.WhenAll(routers.Select(router => ErasedKeys.StoreAsync(router, entry, cancellationToken)));
@@ -142,7 +139,7 @@ internal sealed partial class RepeatedErasures(
         }
 
         bool IsToRemember(ErasedStates provider) =>
-            provider.IsWhole && (groups is null || groups.Any(group => group.Name == provider.Name));
+            provider.IsWhole() && (groups is null || groups.Any(group => group.Name == provider.Name));
     }
 
     private void EndLater(OrphanKind kind, List<GrainItem> items)
@@ -164,14 +161,14 @@ internal sealed partial class RepeatedErasures(
             _unended.Dequeue();
         }
 
-        if (_items.StreamProviders.Length > 0 || services.GetServices<IJournalList>().Any())
+        if (items.StreamProviders.Length > 0 || items.Journals.Any())
         {
             var job = new ErasureJob(Platform.Current.NewGuid(), ErasureTarget.None)
             {
                 Note = $"Repeats earlier erasures after the restore of '{backup}'.",
                 Found = [.. _found.Where(static one => one.Count > 0)],
             };
-            await services.GetRequiredService<RaftErasures>().AddAsync(job, cancellationToken);
+            await erasures.AddAsync(job, cancellationToken);
         }
     }
 

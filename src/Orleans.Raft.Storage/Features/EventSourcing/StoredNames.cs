@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.States;
@@ -6,12 +5,10 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.EventSourcing;
 
 /// <summary>Gives the state of an event-sourced grain the name of its <see cref="RaftStoredNameAttribute"/>.</summary>
-internal sealed class StoredNames(IServiceProvider services)
+internal sealed class StoredNames(IOptions<GrainTypeOptions> grainTypes)
 {
-    private readonly Dictionary<string, string> _names = (
-        services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
-    )
-        .Where(static one => one.IsDefined(typeof(RaftStoredNameAttribute), inherit: false))
+    private readonly Dictionary<string, string> _names = grainTypes
+        .Value.Classes.Where(static one => one.IsDefined(typeof(RaftStoredNameAttribute), inherit: false))
         .DistinctBy(static one => one.FullName)
         .ToDictionary(static one => one.FullName!, DeclaredStates.ViewNameOf);
 

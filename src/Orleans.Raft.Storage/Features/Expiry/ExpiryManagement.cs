@@ -1,19 +1,22 @@
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
+using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>Serves operators.</summary>
-internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pause, ClusterClock clock)
-    : IRaftExpiryManagement,
-        IHealthFindings
+internal sealed class ExpiryManagement(
+    Deferred<IEnumerable<StateExpiry>> providers,
+    PerProvider<IIndexReader> readers,
+    ExpiryPause pause,
+    ClusterClock clock
+) : IRaftExpiryManagement, IHealthFindings
 {
     private const string ByOperator = "an operator has paused it";
 
     private IEnumerable<StateExpiry> Providers =>
-        services.GetServices<StateExpiry>().OrderBy(static one => one.Provider, StringComparer.Ordinal);
+        providers.Value.OrderBy(static one => one.Provider, StringComparer.Ordinal);
 
     /// <inheritdoc/>
     public bool IsFromCatalog => true;
@@ -72,7 +75,7 @@ internal sealed class ExpiryManagement(IServiceProvider services, ExpiryPause pa
         };
         var first = IndexKeyAfter(TimeSpan.Zero);
         var second = IndexKeyAfter(within);
-        var reader = services.GetRequiredKeyedService<IIndexReader>(provider);
+        var reader = readers.Get(provider);
         try
         {
             var overdue = await CountAsync(IndexKeyRange.All with { To = first });

@@ -23,7 +23,7 @@ internal static class ExpiryRegistration
 
         LocalActivations.AddTo(services);
         services.AddSummarizedLog<ExpirySweeper>([], category: LogCategories.Expiry);
-        services.AddSingleton(CreateClock).AddSingleton(CreateShared);
+        services.AddSingleton(CreateClock).AddSingleton(CreateShared).AddSingleton<SweepContext>();
         services.AddSingleton<ExpiryPeers>().AddSingleton<ExpiryPause>().AddSingleton<ExpiryManagement>();
         services.AddSingleton<IRaftExpiryManagement>(static one => one.GetRequiredService<ExpiryManagement>());
         services.AddSingleton<IHealthFindings>(static one => one.GetRequiredService<ExpiryManagement>());
@@ -39,7 +39,7 @@ internal static class ExpiryRegistration
             parts.Own<LocalIndexes>(),
             parts.Router,
             parts.Own<StateRecords>(),
-            new ProviderOutbox(parts.Name, parts.Options, parts.Silo),
+            RaftOutboxRegistration.CreateOutbox(parts),
             parts.Shared<ExpiryServices>()
         );
 

@@ -4,13 +4,21 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Expiry;
 
 /// <summary>Runs a <see cref="GroupExpirySweep"/> for each expiry in each group, and guesses the time for them.</summary>
-internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureHost host)
-    : WorkQueue(host, services.GetSummarizedLog<ExpirySweeper>(), Rules)
+internal sealed partial class ExpirySweeper(
+    IFeatureHost host,
+    ExpiryPeers peers,
+    Deferred<IEnumerable<StateExpiry>> providers,
+    Deferred<SweepContext> context,
+    IOptions<RaftOptions> options,
+    [FromKeyedServices(typeof(ExpirySweeper))] SummarizingLogger logger
+) : WorkQueue(host, logger, Rules)
 {
     // The deletions that a silo has under way, which fill the groups' batches. The turns share them.
     private const int MaxDeletions = 1024;
@@ -23,18 +31,15 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureH
 
     private static readonly TimeSpan MaxClockError = TimeSpan.FromMinutes(1);
 
-    private readonly IServiceProvider _services = services;
     private (string? Pause, bool IsClockWrong) _logged;
 
-    private StateExpiry[] Providers =>
-        field ??= [.. _services.GetServices<StateExpiry>().Where(static one => one.All is not [])];
+    private StateExpiry[] Providers => field ??= [.. providers.Value.Where(static one => one.All is not [])];
 
-    private SweepContext Context => field ??= ActivatorUtilities.CreateInstance<SweepContext>(_services);
+    private SweepContext Context => context.Value;
 
     /// <inheritdoc/>
     public override void Participate(ISiloLifecycle observer)
     {
-        var peers = _services.GetRequiredService<ExpiryPeers>();
         Host.Peers.Answer(PeerRequest.QuestionOneofCase.Expiry, async request => new PeerAnswer
         {
             Expiry = await peers.AnswerAsync(request.Expiry),
@@ -70,7 +75,7 @@ internal sealed partial class ExpirySweeper(IServiceProvider services, IFeatureH
     {
         // Most of each group's queue stays free for the grains.
         var sweeps = Tasks.Length;
-        var waiting = _services.GetRequiredService<IOptions<RaftOptions>>().Value.MaxWaitingRequests;
+        var waiting = options.Value.MaxWaitingRequests;
         var pageRows = Math.Clamp(waiting / 4, 1, MaxDeletions / Math.Clamp(sweeps, 1, Rules.Turns));
         var now = sweeps == 0 ? null : await Context.Services.Clock.GuessAsync(cancellationToken);
         LogChanges(Context.Pause.Reason, now?.ErrorOf(Host.Time.GetUtcNow()));

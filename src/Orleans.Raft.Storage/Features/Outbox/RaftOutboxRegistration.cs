@@ -3,7 +3,9 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.Raft;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Outbox;
+using Orleans.Raft.Storage.States;
 using Orleans.Raft.Storage.Streams;
+using Orleans.Serialization;
 
 namespace Orleans.Hosting;
 
@@ -17,6 +19,17 @@ internal static class RaftOutboxRegistration
         services.AddOutboxes();
     }
 
+    /// <summary>Creates what finds the events that go with a provider's operations.</summary>
+    public static ProviderOutbox CreateOutbox(ProviderParts parts) =>
+        new(
+            parts.Name,
+            parts.Options,
+            parts.Shared<PerProvider<IEventQueues>>(),
+            parts.Shared<Deferred<IGrainContextAccessor>>(),
+            parts.Shared<Deferred<Serializer>>(),
+            parts.Time
+        );
+
     private static void AddOutboxes(this IServiceCollection services)
     {
         if (services.Any(static service => service.ServiceType == typeof(OutboxSignal)))
@@ -24,6 +37,7 @@ internal static class RaftOutboxRegistration
             return;
         }
 
+        services.AddSharedParts();
         services.AddSingleton<OutboxSignal>();
         services.AddSingleton<OutboxCallFilter>();
         services.TryAddSingleton<IAttributeToFactoryMapper<RaftOutboxAttribute>, GrainOutboxMapper>();

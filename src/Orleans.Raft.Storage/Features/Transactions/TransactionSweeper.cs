@@ -1,12 +1,11 @@
 using System.Collections.Concurrent;
-using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
-using Orleans.Storage;
 using Orleans.Transactions;
 
 namespace Orleans.Raft.Storage.Transactions;
@@ -15,49 +14,57 @@ namespace Orleans.Raft.Storage.Transactions;
 /// Activates the grains whose transactions have stayed open, as after a crash of all their participants. Otherwise
 /// their changes, events, expiries and unique values would wait until the application happens to call them.
 /// </summary>
-internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost host)
-    : WorkQueue(host, services.GetSummarizedLog<TransactionSweeper>(), new("transactions", Age / 2))
+internal sealed class TransactionSweeper(
+    IFeatureHost host,
+    ITransactionSettler settler,
+    IClock? clock,
+    GrainKeys keys,
+    PerProvider<LocalIndexes> indexes,
+    PerProvider<StateRecords> records,
+    Func<string, bool> lacksIndex,
+    ILogger logger
+) : WorkQueue(host, logger, new("transactions", Age / 2))
 {
     private const int PageRows = 64;
 
     // Longer than a running activation keeps a record unsettled.
     private static readonly TimeSpan Age = TimeSpan.FromSeconds(5);
 
-    private readonly IServiceProvider _services = services;
     private readonly ConcurrentDictionary<string, bool> _needsWalk = new();
 
-    protected override bool OnStart() => _services.GetService<IClock>() is not null;
+    protected override bool OnStart() => clock is not null;
 
     protected override bool Covers(RaftGroupId group) => IndexesOf(group).Any() || NeedsWalk(group);
 
-    protected override GroupTask[] CreateTasks(LocalReplica replica) =>
-        [
-            .. IndexesOf(replica.Group).Select(index => new Sweep(replica, index, _services)),
-            .. NeedsWalk(replica.Group) ? [new Walk(replica, _services, Host.Time)] : Array.Empty<Walk>(),
-        ];
-
-    private static bool IsOld(ReadOnlySpan<byte> indexKey, IServiceProvider services)
+    protected override GroupTask[] CreateTasks(LocalReplica replica)
     {
-        var now = new DateTimeOffset(services.GetRequiredService<IClock>().UtcNow().Ticks, TimeSpan.Zero);
+        List<GroupTask> tasks =
+        [
+            .. IndexesOf(replica.Group).Select(index => new Sweep(replica, index, settler, clock!)),
+        ];
+        if (NeedsWalk(replica.Group))
+        {
+            tasks.Add(new Walk(replica, records.Get(replica.Group.Name), keys, settler, clock!, Host.Time));
+        }
+
+        return [.. tasks];
+    }
+
+    private static bool IsOld(ReadOnlySpan<byte> indexKey, IClock clock)
+    {
+        var now = new DateTimeOffset(clock.UtcNow().Ticks, TimeSpan.Zero);
         return (now - IndexKey.ToInstant(indexKey)).Duration() > Age;
     }
 
-    // A provider that declares a move is no IStateOperations, and its groups may not have its states.
-    private bool NeedsWalk(RaftGroupId group) =>
-        _needsWalk.GetOrAdd(
-            group.Name,
-            static (name, services) =>
-                UnsettledIndex.IsLacking(name, services)
-                && IStateOperations.Of(services.GetKeyedService<IGrainStorage>(name)) is not null,
-            _services
-        );
+    private bool NeedsWalk(RaftGroupId group) => _needsWalk.GetOrAdd(group.Name, lacksIndex);
 
     private IEnumerable<LocalIndex> IndexesOf(RaftGroupId group) =>
-        (_services.GetKeyedService<LocalIndexes>(group.Name)?.All ?? []).Where(static index =>
+        (indexes.Find(group.Name)?.All ?? []).Where(static index =>
             index.Stored.Name.StartsWith(UnsettledIndex.Prefix, StringComparison.Ordinal)
         );
 
-    private sealed class Sweep(LocalReplica replica, LocalIndex index, IServiceProvider services) : GroupTask(replica)
+    private sealed class Sweep(LocalReplica replica, LocalIndex index, ITransactionSettler settler, IClock clock)
+        : GroupTask(replica)
     {
         private static readonly KeyRange Entries = IndexRowKeys.Between(IndexKeyKind.Value, IndexKeyKind.Value);
 
@@ -77,10 +84,9 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
 
             // A grain that fails does not hide those behind it. Nor does a wrong clock hide any.
             _cursor = page.Next.ToArray();
-            var settler = services.GetRequiredService<ITransactionSettler>();
             await Task.WhenAll(
                 from entry in page.Records
-                where IsOld(entry.Position.Span[1..], services)
+                where IsOld(entry.Position.Span[1..], clock)
                 let grain = IndexGroups.GrainOf(index.Stored, IndexRowKeys.GrainKeyOf(entry.Position).Span)
                 select settler.SettleAsync(new(grain, index.Declared.StateName), cancellationToken)
             );
@@ -89,16 +95,18 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
     }
 
     // Reads the states of the generic classes that lack an index, and jumps over all other kinds of states.
-    private sealed class Walk(LocalReplica replica, IServiceProvider services, TimeProvider time) : GroupTask(replica)
+    private sealed class Walk(
+        LocalReplica replica,
+        StateRecords records,
+        GrainKeys keys,
+        ITransactionSettler settler,
+        IClock clock,
+        TimeProvider time
+    ) : GroupTask(replica)
     {
         private const int PageBytes = 64 << 10;
         private const int ProbeBytes = 1 << 10;
 
-        private readonly GrainKeys _keys = new(services);
-        private readonly StateRecords _records = new(
-            services.GetRequiredKeyedService<GroupRouter>(replica.Group.Name),
-            services.GetRequiredKeyedService<StateSerializers>(replica.Group.Name)
-        );
         private readonly Dictionary<(GrainType, string), DeclaredIndex?> _kinds = [];
         private ReadOnlyMemory<byte> _cursor;
         private long _began;
@@ -145,13 +153,11 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
             }
 
             var record = (
-                await _records.ToRecordAsync(Replica.Group, item, RaftReadOptions.Linearizable, cancellationToken)
+                await records.ToRecordAsync(Replica.Group, item, RaftReadOptions.Linearizable, cancellationToken)
             )!;
-            if (index.IndexKeysOf(record) is [var since] && IsOld(since, services))
+            if (index.IndexKeysOf(record) is [var since] && IsOld(since, clock))
             {
-                await services
-                    .GetRequiredService<ITransactionSettler>()
-                    .SettleAsync(new(record.GrainId, record.StateName), cancellationToken);
+                await settler.SettleAsync(new(record.GrainId, record.StateName), cancellationToken);
             }
         }
 
@@ -166,7 +172,7 @@ internal sealed class TransactionSweeper(IServiceProvider services, IFeatureHost
                 ? known
                 : _kinds[(grain.Type, name)] = UnsettledIndex.LackingFor(
                     Provider,
-                    _keys.ClassOf($"{grain.Type}"),
+                    keys.ClassOf($"{grain.Type}"),
                     grain.Type,
                     name
                 );

@@ -52,7 +52,7 @@ internal static class RaftGrainStorageFactory
         var logger = services.GetSummarizedLog<RaftGrainStorage>();
         var meter = services.GetService<IMeterFactory>()?.Create(RaftMetrics.Name);
         var seams = new ProviderSeams(
-            new OutboxAttachments(new ProviderOutbox(parts.Name, options, services)),
+            new OutboxAttachments(RaftOutboxRegistration.CreateOutbox(parts)),
             new IndexAnnotator(parts.Own<LocalIndexes>(), parts.Serializers),
             new StatePacker(parts.Name, router, parts.Shared<BaseCache>(), meter),
             ExpiryRegistration.Find(parts),

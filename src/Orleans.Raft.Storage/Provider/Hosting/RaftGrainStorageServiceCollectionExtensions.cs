@@ -84,6 +84,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         services.ConfigureNamedOptionForLogging<RaftGrainStorageOptions>(name);
         ProviderCheck.Add(services, name);
 
+        services.AddSharedParts();
         services.AddStates(name);
         services.AddReleaseGuard(name);
         services.AddOutboxes(name);

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.States;
@@ -16,7 +15,7 @@ internal sealed class RaftPlacementDirector(
     IFeatureHost raft,
     IClusterManifestProvider manifests,
     IOptions<ClusterOptions> cluster,
-    IServiceProvider services
+    PerProvider<GroupRouter> routers
 ) : IPlacementDirector
 {
     private readonly ConcurrentDictionary<string, GroupRouter> _routers = new(StringComparer.Ordinal);
@@ -54,7 +53,7 @@ internal sealed class RaftPlacementDirector(
 
     // A silo that only places grains need not have their provider.
     private GroupRouter RouterOf(string provider) =>
-        services.GetKeyedService<GroupRouter>(provider) ?? new(cluster.Value.ServiceId, provider, raft.Groups);
+        routers.Find(provider) ?? new(cluster.Value.ServiceId, provider, raft.Groups);
 
     private async Task<SiloAddress?> LeaderSiloAsync(RaftPlacement placement, GrainId grain)
     {

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.States;
 using Orleans.Raft.Wire;
@@ -27,7 +26,14 @@ internal interface IEventQueues
 /// <summary>
 /// Finds the events that go with a provider's operations: those that the grain has added, and the change.
 /// </summary>
-internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServiceProvider services)
+internal sealed class ProviderOutbox(
+    string name,
+    IOutboxOptions options,
+    PerProvider<IEventQueues> eventQueues,
+    Deferred<IGrainContextAccessor> contexts,
+    Deferred<Serializer> clearSerializer,
+    TimeProvider time
+)
 {
     /// <summary>
     /// Orleans' grains for subscriptions. Each new stream writes such a state, so its changes could feed themselves.
@@ -79,11 +85,10 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     /// <summary>Gives an activation's state an outbox, and returns its staged events.</summary>
     public StagedEvents Attach(IGrainContext context, string stateName)
     {
-        _contexts ??= services.GetRequiredService<IGrainContextAccessor>();
+        _contexts ??= contexts.Value;
         var all = context.GetComponent<Attached>() ?? [];
         context.SetComponent(all);
-        return all.GetValueOrDefault((name, stateName))
-            ?? (all[(name, stateName)] = new(stateName, SiloTime.Of(services)));
+        return all.GetValueOrDefault((name, stateName)) ?? (all[(name, stateName)] = new(stateName, time));
     }
 
     /// <summary>Those of the activation that is running; null if it has no outbox for the state.</summary>
@@ -116,7 +121,7 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
                 default,
                 0
             );
-            var payload = EventPayload.Encode(services.GetRequiredService<Serializer>(), [clear], requestContext: null);
+            var payload = EventPayload.Encode(clearSerializer.Value, [clear], requestContext: null);
             var encoded = new PendingEvent(IsChange: false, stream, payload).Encode();
             events = [.. events, new(options.ChangeFeedProvider!, stream, encoded)];
         }
@@ -127,7 +132,7 @@ internal sealed class ProviderOutbox(string name, IOutboxOptions options, IServi
     /// <summary>The queues of a stream provider.</summary>
     /// <exception cref="RaftException">This silo has no such provider.</exception>
     public IEventQueues QueuesOf(string provider) =>
-        services.GetKeyedService<IEventQueues>(provider)
+        eventQueues.Find(provider)
         ?? throw new RaftException(
             "Events can commit with a state only on Raft streams, and this silo has no Raft stream provider "
                 + $"'{provider}'. "

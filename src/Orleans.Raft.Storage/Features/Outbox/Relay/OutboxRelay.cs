@@ -6,6 +6,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Metadata;
+using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
 
 namespace Orleans.Raft.Storage.Outbox;
@@ -32,24 +33,31 @@ internal sealed partial class OutboxRelay : WorkQueue
         PostponedLevel = LogLevel.Debug,
     };
 
-    private readonly IServiceProvider _services;
-    private readonly IServiceProviderIsKeyedService _keyed;
+    private readonly OutboxSignal _signal;
+    private readonly PerProvider<IOutboxOptions> _options;
+    private readonly PerProvider<IRelayQueues> _queues;
     private readonly ClusterMetadataStore _metadataStore;
     private readonly LaneForwarder _carrier;
     private readonly ConcurrentDictionary<OutboxLane, SemaphoreSlim> _pages = new();
 
     public OutboxRelay(
-        IServiceProvider services,
         IFeatureHost host,
+        OutboxSignal signal,
+        PerProvider<IOutboxOptions> options,
+        PerProvider<IRelayQueues> queues,
+        Serializer serializer,
+        StateWrappers wrappers,
         ClusterMetadataStore metadataStore,
-        IMeterFactory meters
+        IMeterFactory meters,
+        [FromKeyedServices(typeof(OutboxRelay))] SummarizingLogger logger
     )
-        : base(host, services.GetSummarizedLog<OutboxRelay>(), Rules)
+        : base(host, logger, Rules)
     {
-        _services = services;
-        _keyed = services.GetRequiredService<IServiceProviderIsKeyedService>();
+        _signal = signal;
+        _options = options;
+        _queues = queues;
         _metadataStore = metadataStore;
-        _carrier = new LaneForwarder(services.GetRequiredService<Serializer>(), host.Time) { Wrappers = new(services) };
+        _carrier = new LaneForwarder(serializer, host.Time) { Wrappers = wrappers };
         meters
             .Create(RaftMetrics.Name)
             .CreateObservableGauge(
@@ -62,7 +70,7 @@ internal sealed partial class OutboxRelay : WorkQueue
 
     protected override bool OnStart()
     {
-        _services.GetRequiredService<OutboxSignal>().OnAdded = (group, lane) =>
+        _signal.OnAdded = (group, lane) =>
         {
             if (TasksOf(group) is [Survey survey])
             {
@@ -72,7 +80,7 @@ internal sealed partial class OutboxRelay : WorkQueue
         return true;
     }
 
-    protected override bool Covers(RaftGroupId group) => _keyed.IsKeyedService(typeof(IOutboxOptions), group.Name);
+    protected override bool Covers(RaftGroupId group) => _options.Has(group.Name);
 
     protected override GroupTask[] CreateTasks(LocalReplica replica) => [new Survey(this, replica)];
 
@@ -97,7 +105,7 @@ internal sealed partial class OutboxRelay : WorkQueue
         CancellationToken cancellationToken
     )
     {
-        var queues = _services.GetKeyedService<IRelayQueues>(lane.Provider)
+        var queues = _queues.Find(lane.Provider)
             ?? throw new RaftException(
                 $"this silo has no such provider. Call AddRaftStreams(\"{lane.Provider}\") on every silo"
             );
@@ -125,7 +133,7 @@ internal sealed partial class OutboxRelay : WorkQueue
     // An oversized lane could use up the queue's reserve and still be full, so it gets more room of its own.
     private async Task<bool> NeedsReserveAsync(IRaftGroup source, OutboxLane lane, CancellationToken cancellationToken)
     {
-        var options = _services.GetRequiredKeyedService<IOutboxOptions>(source.Id.Name);
+        var options = _options.Get(source.Id.Name);
         var head = (await ReadHeadsAsync(new(Host, source.Id), cancellationToken)).GetValueOrDefault(lane);
         var limit = EventOperation.LimitOf(options, WriteOrigin.Delivery);
         if (head.IsOversized(limit))

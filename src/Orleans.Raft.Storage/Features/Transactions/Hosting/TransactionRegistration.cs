@@ -1,9 +1,12 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
+using Orleans.Providers;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Indexes;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
+using Orleans.Storage;
 using Orleans.Transactions;
 using Orleans.Transactions.Abstractions;
 
@@ -23,7 +26,10 @@ internal static class TransactionRegistration
         services.AddSingleton<ITransactionSettler>(provider =>
         {
             var factory = services.Last(static one => one.ServiceType == typeof(ITransactionalStateFactory));
-            return new TransactionSettler(provider, factory.ImplementationType != typeof(TransactionalStates));
+            var isOurs = factory.ImplementationType == typeof(TransactionalStates);
+            return new TransactionSettler(provider.GetRequiredService<Deferred<IGrainFactory>>(), name =>
+                isOurs && IsStoredByProvider(name, provider)
+            );
         });
         services.TryAddEnumerable(
             ServiceDescriptor.Transient<
@@ -36,7 +42,7 @@ internal static class TransactionRegistration
         services.AddSummarizedLog<RecentRefusals>(["GrainType"]);
         services.AddSummarizedLog<GrainPeers>(["GrainType"]);
         services.AddSummarizedLog<TransactionSweeper>([]);
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, TransactionSweeper>();
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(CreateSweeper);
         services.AddTransient<IConfigurationValidator, ReentrancyCheck>();
 
         // An application's own factory stays.
@@ -49,4 +55,30 @@ internal static class TransactionRegistration
             services.AddTransient<ITransactionalStateFactory, TransactionalStates>();
         }
     }
+
+    private static TransactionSweeper CreateSweeper(IServiceProvider silo)
+    {
+        return new(
+            silo.GetRequiredService<IFeatureHost>(),
+            silo.GetRequiredService<ITransactionSettler>(),
+            silo.GetService<IClock>(),
+            silo.GetRequiredService<GrainKeys>(),
+            silo.GetRequiredService<PerProvider<LocalIndexes>>(),
+            silo.GetRequiredService<PerProvider<StateRecords>>(),
+            LacksIndex,
+            silo.GetSummarizedLog<TransactionSweeper>()
+        );
+
+        // A provider that declares a move is no IStateOperations, and its groups may not have its states.
+        bool LacksIndex(string provider) =>
+            UnsettledIndex.IsLacking(provider, silo)
+            && IStateOperations.Of(silo.GetKeyedService<IGrainStorage>(provider)) is not null;
+    }
+
+    private static bool IsStoredByProvider(string provider, IServiceProvider services) =>
+        services.GetKeyedService<ITransactionalStateStorageFactory>(provider) is null
+        && (
+            provider != ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
+            || services.GetService<ITransactionalStateStorageFactory>() is null
+        );
 }

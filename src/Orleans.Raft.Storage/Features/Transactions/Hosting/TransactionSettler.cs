@@ -1,9 +1,6 @@
 using System.Collections.Concurrent;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
-using Orleans.Providers;
 using Orleans.Raft.Storage.States;
-using Orleans.Transactions.Abstractions;
 
 namespace Orleans.Raft.Storage.Transactions;
 
@@ -29,23 +26,23 @@ internal interface ISettlingExtension : IGrainExtension
 }
 
 /// <inheritdoc/>
-/// <param name="services">The silo's services.</param>
-/// <param name="hasOwnFactory">Whether the application creates its transactional states itself.</param>
-internal sealed class TransactionSettler(IServiceProvider services, bool hasOwnFactory) : ITransactionSettler
+/// <param name="grains">Calls the grains.</param>
+/// <param name="serves">Whether our participants keep a provider's transactional states.</param>
+internal sealed class TransactionSettler(Deferred<IGrainFactory> grains, Func<string, bool> serves)
+    : ITransactionSettler
 {
     private readonly ConcurrentDictionary<string, bool> _served = new();
 
     /// <inheritdoc/>
-    public bool Serves(string provider) => !hasOwnFactory && _served.GetOrAdd(provider, IsStoredByProvider, services);
+    public bool Serves(string provider) => _served.GetOrAdd(provider, serves);
 
     /// <inheritdoc/>
     public async Task SettleAsync(RaftStateId id, CancellationToken cancellationToken)
     {
         try
         {
-            await services
-                .GetRequiredService<IGrainFactory>()
-                .GetGrain<ISettlingExtension>(id.GrainId)
+            await grains
+                .Value.GetGrain<ISettlingExtension>(id.GrainId)
                 .SettleAsync(id.StateName)
                 .WaitAsync(cancellationToken);
         }
@@ -56,11 +53,4 @@ internal sealed class TransactionSettler(IServiceProvider services, bool hasOwnF
             );
         }
     }
-
-    private static bool IsStoredByProvider(string provider, IServiceProvider services) =>
-        services.GetKeyedService<ITransactionalStateStorageFactory>(provider) is null
-        && (
-            provider != ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
-            || services.GetService<ITransactionalStateStorageFactory>() is null
-        );
 }
