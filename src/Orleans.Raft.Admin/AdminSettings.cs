@@ -79,11 +79,17 @@ internal static class AdminSettings
             return $"{string.Join(" and ", twins.Select(token => token.Name))} are equal. Give each its own value.";
         }
 
-        return options.JobTimeout < TimeSpan.FromSeconds(1) || options.JobTimeout > TimeSpan.FromDays(30)
-                ? $"{nameof(options.JobTimeout)} is {options.JobTimeout}; it must be between one second and 30 days."
-            : options.Url is { } url && FindMistake(url, options, hasTlsFiles) is { } mistake
-                ? $"Url is '{url}', {mistake}"
-            : null;
+        if (options.JobTimeout < TimeSpan.FromSeconds(1) || options.JobTimeout > TimeSpan.FromDays(30))
+        {
+            return $"{nameof(options.JobTimeout)} is {options.JobTimeout}; it must be between one second and 30 days.";
+        }
+
+        if (options.Url is { } url && FindMistake(url, options, hasTlsFiles) is { } mistake)
+        {
+            return $"Url is '{url}', {mistake}";
+        }
+
+        return null;
     }
 
     private static string? FindMistake(string url, RaftAdminOptions options, bool hasTlsFiles)
@@ -100,13 +106,22 @@ internal static class AdminSettings
         }
 
         var isAddress = address.Host is "localhost" or "*" || IPAddress.TryParse(address.Host, out _);
-        return address.Scheme is not ("http" or "https") || !isAddress || address.Port is < 1 or > IPEndPoint.MaxPort
-                ? Form
-            : address.Scheme == "https" && options.Certificate is null && !hasTlsFiles
-                ? "which needs RaftAdminOptions.Certificate, or the files of Orleans:Raft:Tls."
-            : options.Policies().Any() && !options.Tokens().Any()
-                ? "and this port cannot evaluate policies. Set RaftAdminOptions.Token, or use MapRaftAdmin instead."
-            : null;
+        if (address.Scheme is not ("http" or "https") || !isAddress || address.Port is < 1 or > IPEndPoint.MaxPort)
+        {
+            return Form;
+        }
+
+        if (address.Scheme == "https" && options.Certificate is null && !hasTlsFiles)
+        {
+            return "which needs RaftAdminOptions.Certificate, or the files of Orleans:Raft:Tls.";
+        }
+
+        if (options.Policies().Any() && !options.Tokens().Any())
+        {
+            return "and this port cannot evaluate policies. Set RaftAdminOptions.Token, or use MapRaftAdmin instead.";
+        }
+
+        return null;
     }
 
     // Ignoring 'Tokn' would lock out the operators who have that token. But a silo with data must start.

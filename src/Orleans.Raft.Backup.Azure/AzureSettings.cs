@@ -88,14 +88,21 @@ internal sealed class AzureSettings : IStoreSettings
         var isAzure =
             url.Scheme == Uri.UriSchemeHttps
             && Clouds.Any(cloud => url.Host.EndsWith(cloud, StringComparison.OrdinalIgnoreCase));
-        return read("AZURE_STORAGE_SAS_TOKEN") is { } signature && (isAzure || url.IsLoopback)
-                ? new BlobContainerClient(new UriBuilder(url) { Query = signature }.Uri, Options)
-            : isAzure ? new BlobContainerClient(url, new DefaultAzureCredential(), Options)
-            : throw new ArgumentException(
-                $"{AzureStore.Describe(url)} is a URL, but not an HTTPS address of Azure Blob Storage. For a container "
-                    + $"at such an address, add a shared access signature to it, or set {ConnectionVariable}. For a "
-                    + "server that is compatible with S3, use s3://bucket and AWS_ENDPOINT_URL."
-            );
+        if (read("AZURE_STORAGE_SAS_TOKEN") is { } signature && (isAzure || url.IsLoopback))
+        {
+            return new BlobContainerClient(new UriBuilder(url) { Query = signature }.Uri, Options);
+        }
+
+        if (isAzure)
+        {
+            return new BlobContainerClient(url, new DefaultAzureCredential(), Options);
+        }
+
+        throw new ArgumentException(
+            $"{AzureStore.Describe(url)} is a URL, but not an HTTPS address of Azure Blob Storage. For a container "
+                + $"at such an address, add a shared access signature to it, or set {ConnectionVariable}. For a "
+                + "server that is compatible with S3, use s3://bucket and AWS_ENDPOINT_URL."
+        );
     }
 
     private RaftAzureBackupSink Open(string text, Func<string, string?> read)

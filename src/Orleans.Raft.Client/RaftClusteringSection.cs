@@ -74,10 +74,20 @@ internal static class RaftClusteringSection
         }
     }
 
-    private static int? Number(IConfigurationSection section, string key) =>
-        section[key] is not { Length: > 0 } text ? null
-        : int.TryParse(text, CultureInfo.InvariantCulture, out var number) ? number
-        : throw new OrleansConfigurationException($"{section.Path}:{key} is '{text}'; expected a whole number.");
+    private static int? Number(IConfigurationSection section, string key)
+    {
+        if (section[key] is not { Length: > 0 } text)
+        {
+            return null;
+        }
+
+        if (int.TryParse(text, CultureInfo.InvariantCulture, out var number))
+        {
+            return number;
+        }
+
+        throw new OrleansConfigurationException($"{section.Path}:{key} is '{text}'; expected a whole number.");
+    }
 
     private static TimeSpan Time(IConfigurationSection section, string key, TimeSpan otherwise) =>
         section[key] is not { } text ? otherwise

@@ -94,9 +94,13 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     private static ReadOnlyMemory<byte> Body(bool isLinearizable, int attempt, string writer)
     {
         var takesAny = attempt > StrictAttempts;
-        return isLinearizable ? [(byte)ReadMode.Linearizable, .. Encoding.UTF8.GetBytes(takesAny ? "" : writer)]
-            : takesAny ? new[] { (byte)ReadMode.LocalAlone }
-            : new[] { (byte)ReadMode.Local };
+        if (isLinearizable)
+        {
+            byte[] query = [(byte)ReadMode.Linearizable, .. Encoding.UTF8.GetBytes(takesAny ? "" : writer)];
+            return query;
+        }
+
+        return new[] { (byte)(takesAny ? ReadMode.LocalAlone : ReadMode.Local) };
     }
 
     private async Task<Answer> SendAsync(

@@ -547,9 +547,17 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             }
         }
 
-        return refusal is not null ? Answer.Refused(refusal)
-            : isDecided ? Answer.Busy("the voter is being replaced")
-            : Answer.Busy("the group has not answered in time");
+        if (refusal is not null)
+        {
+            return Answer.Refused(refusal);
+        }
+
+        if (isDecided)
+        {
+            return Answer.Busy("the voter is being replaced");
+        }
+
+        return Answer.Busy("the group has not answered in time");
     }
 
     // Records this voter's address and silo in the table, which ends the rows of the voter's earlier processes.

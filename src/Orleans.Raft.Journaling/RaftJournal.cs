@@ -191,10 +191,17 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
             );
         }
 
-        return answer.Result is RowResult.Done
-                ? JournalProperties.ToMetadata(JobShards.AfterUpdate(JournalHead.Parser.ParseFrom(answer.Value.Span)))
-            : answer.Value.IsEmpty ? null
-            : throw JournalProperties.TooLarge();
+        if (answer.Result is RowResult.Done)
+        {
+            return JournalProperties.ToMetadata(JobShards.AfterUpdate(JournalHead.Parser.ParseFrom(answer.Value.Span)));
+        }
+
+        if (answer.Value.IsEmpty)
+        {
+            return null;
+        }
+
+        throw JournalProperties.TooLarge();
     }
 
     private static PartRun NewRun() => new() { Id = (ulong)Platform.Current.Random.NextInt64(1, long.MaxValue) };

@@ -118,9 +118,17 @@ internal static class CommandLine
     {
         var names = parsed.CommandResult.Command.Subcommands.Select(command => command.Name).ToArray();
         var choices = names.Length < 2 ? names.FirstOrDefault() : $"{string.Join(", ", names[..^1])} or {names[^1]}";
-        return choices is null ? parsed.Errors[0].Message
-            : parsed.UnmatchedTokens is [var unknown, ..] ? $"there is no command '{unknown}', only {choices}."
-            : $"say what to do: {choices}.";
+        if (choices is null)
+        {
+            return parsed.Errors[0].Message;
+        }
+
+        if (parsed.UnmatchedTokens is [var unknown, ..])
+        {
+            return $"there is no command '{unknown}', only {choices}.";
+        }
+
+        return $"say what to do: {choices}.";
     }
 
     private sealed class Print(Terminal terminal, string text) : SynchronousCommandLineAction

@@ -5,10 +5,20 @@ internal static class OutputFile
 {
     /// <summary>A path of this machine.</summary>
     /// <exception cref="CommandException">It is empty, or a URL.</exception>
-    public static string RequireLocal(string path) =>
-        string.IsNullOrWhiteSpace(path) ? throw new CommandException(ExitCode.Misused, "the path is empty.")
-        : FindUrl([path]) is { } mistake ? throw new CommandException(ExitCode.Misused, mistake)
-        : path;
+    public static string RequireLocal(string path)
+    {
+        if (string.IsNullOrWhiteSpace(path))
+        {
+            throw new CommandException(ExitCode.Misused, "the path is empty.");
+        }
+
+        if (FindUrl([path]) is { } mistake)
+        {
+            throw new CommandException(ExitCode.Misused, mistake);
+        }
+
+        return path;
+    }
 
     /// <summary>The message for the first of some paths that is a URL; null if none is.</summary>
     public static string? FindUrl(IEnumerable<string> paths) =>

@@ -198,9 +198,17 @@ internal static class Recovery
             );
         }
 
-        return voters is [] ? $"No voter was asked, because {directory} has no copy of the membership table. {Check}"
-            : running is [] ? $"No voter answers from here, which a fault of the network can also cause. {Check}"
-            : $"Still answering: {string.Join(", ", running)}. {Check}";
+        if (voters is [])
+        {
+            return $"No voter was asked, because {directory} has no copy of the membership table. {Check}";
+        }
+
+        if (running is [])
+        {
+            return $"No voter answers from here, which a fault of the network can also cause. {Check}";
+        }
+
+        return $"Still answering: {string.Join(", ", running)}. {Check}";
     }
 
     private static LogStoreSettings Identify(Survivor survivor)
@@ -221,14 +229,22 @@ internal static class Recovery
     }
 
     // Checked first: opening a directory without a store would create one, under the silo name that was typed.
-    private static string? WhyNoSiloDirectory(string directory) =>
-        !File.Exists(Path.Combine(directory, "identity"))
-            ? $"{directory}: not a data directory of Orleans.Raft: it has no file 'identity'. Name that of "
-                + "one silo, for instance raft-data/s3. Nothing was changed."
-        : IsVoterFolder(directory)
-            ? $"{directory} holds the membership table, which does not need to be recovered. Name the silo's data "
-                + "directory, which is its parent. Nothing was changed."
-        : null;
+    private static string? WhyNoSiloDirectory(string directory)
+    {
+        if (!File.Exists(Path.Combine(directory, "identity")))
+        {
+            return $"{directory}: not a data directory of Orleans.Raft: it has no file 'identity'. Name that of "
+                + "one silo, for instance raft-data/s3. Nothing was changed.";
+        }
+
+        if (IsVoterFolder(directory))
+        {
+            return $"{directory} holds the membership table, which does not need to be recovered. Name the silo's data "
+                + "directory, which is its parent. Nothing was changed.";
+        }
+
+        return null;
+    }
 
     // A silo's own directory may be named "clustering" too; unlike a voter's, it has more than one group.
     private static bool IsVoterFolder(string directory) =>
@@ -264,11 +280,17 @@ internal static class Recovery
         var directories = given[Directory].Count();
         var silos = given[Silo].Count();
         var most = Math.Max(directories, silos);
-        return given[Service].Count() > 1 ? $"{Service} is given twice."
-            : silos > 0 && directories != silos && most > 1
-                ? $"{(silos > directories ? Silo : Directory)} is given {(most > 2 ? $"{most} times" : "twice")}. Give one {Silo} for each {Directory}, or none."
-            : directories == 0 ? $"{Directory} must be given."
-            : null;
+        if (given[Service].Count() > 1)
+        {
+            return $"{Service} is given twice.";
+        }
+
+        if (silos > 0 && directories != silos && most > 1)
+        {
+            return $"{(silos > directories ? Silo : Directory)} is given {(most > 2 ? $"{most} times" : "twice")}. Give one {Silo} for each {Directory}, or none.";
+        }
+
+        return directories == 0 ? $"{Directory} must be given." : null;
     }
 
     // The names that are null are read from the directory.

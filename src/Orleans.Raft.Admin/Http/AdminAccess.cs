@@ -134,14 +134,33 @@ internal sealed class AdminAccess(
     }
 
     /// <summary>Why a caller may not do something; null if it may.</summary>
-    public static AdminException? FindRejection(Caller caller, AdminRights needs) =>
-        (needs & ~caller.Rights) is not (var missing and not AdminRights.None) ? null
-        : !caller.IsKnown ? new(401, "A valid token is required: send it as 'Authorization: Bearer TOKEN', or sign in.")
-        : missing.HasFlag(AdminRights.Change)
-            ? new(403, "You lack the right to change the cluster, which Token, ChangeToken and ChangePolicy grant.")
-        : missing.HasFlag(AdminRights.States)
-            ? new(403, "You lack the right to read states, which Token, StatesToken and StatesPolicy grant.")
-        : new(403, "You lack the right to view the cluster.");
+    public static AdminException? FindRejection(Caller caller, AdminRights needs)
+    {
+        if ((needs & ~caller.Rights) is not (var missing and not AdminRights.None))
+        {
+            return null;
+        }
+
+        if (!caller.IsKnown)
+        {
+            return new(401, "A valid token is required: send it as 'Authorization: Bearer TOKEN', or sign in.");
+        }
+
+        if (missing.HasFlag(AdminRights.Change))
+        {
+            return new(
+                403,
+                "You lack the right to change the cluster, which Token, ChangeToken and ChangePolicy grant."
+            );
+        }
+
+        if (missing.HasFlag(AdminRights.States))
+        {
+            return new(403, "You lack the right to read states, which Token, StatesToken and StatesPolicy grant.");
+        }
+
+        return new(403, "You lack the right to view the cluster.");
+    }
 
     private static bool IsLocal(HttpContext context) =>
         context.Connection.RemoteIpAddress is { } address

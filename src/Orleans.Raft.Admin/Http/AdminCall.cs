@@ -25,10 +25,17 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
         try
         {
             var reader = new Utf8JsonReader(read.Buffer);
-            return read.Buffer.Length > MaxBodyBytes
-                    ? throw new AdminException(413, $"The body may have at most {MaxBodyBytes} bytes.")
-                : read.Buffer.IsEmpty ? []
-                : JsonNode.Parse(ref reader) as JsonObject ?? throw new JsonException("It is another kind of value.");
+            if (read.Buffer.Length > MaxBodyBytes)
+            {
+                throw new AdminException(413, $"The body may have at most {MaxBodyBytes} bytes.");
+            }
+
+            if (read.Buffer.IsEmpty)
+            {
+                return [];
+            }
+
+            return JsonNode.Parse(ref reader) as JsonObject ?? throw new JsonException("It is another kind of value.");
         }
         catch (JsonException exception)
         {
@@ -80,13 +87,24 @@ internal sealed class AdminCall(HttpContext context, Caller caller, AdminSilo si
     public string[] Lines(string name) => body[name] is JsonArray ? Words(name) : Optional(name)?.Split('\n') ?? [];
 
     /// <summary>A whole number from <paramref name="least"/> to <paramref name="most"/>.</summary>
-    public long Number(string name, long least, long most, long? fallback = null) =>
-        Optional(name) is null && fallback is { } given ? given
-        : long.TryParse(Required(name), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-        && number >= least
-        && number <= most
-            ? number
-        : throw new AdminException(400, $"The argument '{name}' must be a whole number from {least} to {most}.");
+    public long Number(string name, long least, long most, long? fallback = null)
+    {
+        if (Optional(name) is null && fallback is { } given)
+        {
+            return given;
+        }
+
+        if (
+            long.TryParse(Required(name), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            && number >= least
+            && number <= most
+        )
+        {
+            return number;
+        }
+
+        throw new AdminException(400, $"The argument '{name}' must be a whole number from {least} to {most}.");
+    }
 
     /// <summary>Tells the audit log which grain's state the request is for.</summary>
     public void NameState(string type, string key) =>

@@ -38,10 +38,15 @@ internal sealed partial class GeneratedToken(string? dataDirectory, ILogger logg
     public bool TryKeep() => Directory.Exists(dataDirectory) && TryWrite(() => dataDirectory);
 
     /// <summary>The full path of a folder that has the token now; null if none can be written.</summary>
-    public string? Publish() =>
-        TryKeep() ? Path.GetFullPath(dataDirectory!)
-        : TryWrite(TemporaryFolder_Locked) ? _temporary
-        : null;
+    public string? Publish()
+    {
+        if (TryKeep())
+        {
+            return Path.GetFullPath(dataDirectory!);
+        }
+
+        return TryWrite(TemporaryFolder_Locked) ? _temporary : null;
+    }
 
     private bool TryWrite(Func<string> findFolder)
     {

@@ -30,10 +30,18 @@ internal sealed class IndexView(string provider, RaftIndexStatus index, GrainKey
 
     public TimeSpan? ExpireAfter => index.ExpireAfter;
 
-    public string State =>
-        index.IsReady ? "ready"
-        : index.BuiltGroups < index.Groups ? "building"
-        : "incomplete";
+    public string State
+    {
+        get
+        {
+            if (index.IsReady)
+            {
+                return "ready";
+            }
+
+            return index.BuiltGroups < index.Groups ? "building" : "incomplete";
+        }
+    }
 
     public bool IsDeclared => index.IsDeclared;
 

@@ -131,9 +131,12 @@ internal sealed class BackupTransfer(bool canRead, TimeProvider time) : IRaftBac
             done.Confirmed.TrySetResult(failure);
         }
 
-        return !await _steps.Reader.WaitToReadAsync(poll) ? new(TransferReply.End)
-            : _steps.Reader.TryRead(out var step) ? (_current = step).Reply
-            : new(TransferReply.Wait);
+        if (!await _steps.Reader.WaitToReadAsync(poll))
+        {
+            return new(TransferReply.End);
+        }
+
+        return _steps.Reader.TryRead(out var step) ? (_current = step).Reply : new(TransferReply.Wait);
     }
 
     // Null if the caller confirms the step without a request for its file.
@@ -214,9 +217,17 @@ internal sealed class BackupTransfer(bool canRead, TimeProvider time) : IRaftBac
             try
             {
                 _isReceived = !await Chunks.Reader.WaitToReadAsync(poll);
-                return _isReceived ? new(TransferReply.End)
-                    : Chunks.Reader.TryRead(out var chunk) ? new(TransferReply.Chunk, Data: chunk)
-                    : new(TransferReply.Wait);
+                if (_isReceived)
+                {
+                    return new(TransferReply.End);
+                }
+
+                if (Chunks.Reader.TryRead(out var chunk))
+                {
+                    return new(TransferReply.Chunk, Data: chunk);
+                }
+
+                return new(TransferReply.Wait);
             }
             catch (IOException)
             {
@@ -228,9 +239,17 @@ internal sealed class BackupTransfer(bool canRead, TimeProvider time) : IRaftBac
         {
             try
             {
-                return !await Chunks.Writer.WaitToWriteAsync(poll) ? new(TransferReply.End)
-                    : Chunks.Writer.TryWrite(chunk) ? new(TransferReply.Chunk)
-                    : new(TransferReply.Wait);
+                if (!await Chunks.Writer.WaitToWriteAsync(poll))
+                {
+                    return new(TransferReply.End);
+                }
+
+                if (Chunks.Writer.TryWrite(chunk))
+                {
+                    return new(TransferReply.Chunk);
+                }
+
+                return new(TransferReply.Wait);
             }
             catch (IOException)
             {

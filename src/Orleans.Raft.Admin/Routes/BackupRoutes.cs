@@ -33,10 +33,20 @@ internal sealed class BackupRoutes : IAdminRoutes
         call.Silo.Services.GetService<BackupService>()
         ?? throw new AdminException(409, "This silo has neither Raft grain storage nor Raft reminders to back up.");
 
-    public static Guid? IdOf(AdminCall call) =>
-        call.Optional("id") is not { } text ? null
-        : Guid.TryParse(text, out var id) ? id
-        : throw new AdminException(400, "The argument 'id' must be the id of a backup, as the list of backups has it.");
+    public static Guid? IdOf(AdminCall call)
+    {
+        if (call.Optional("id") is not { } text)
+        {
+            return null;
+        }
+
+        if (Guid.TryParse(text, out var id))
+        {
+            return id;
+        }
+
+        throw new AdminException(400, "The argument 'id' must be the id of a backup, as the list of backups has it.");
+    }
 
     private static async Task<object?> ListAsync(AdminCall call)
     {

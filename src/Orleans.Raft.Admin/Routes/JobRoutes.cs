@@ -56,12 +56,20 @@ internal sealed class JobRoutes : IAdminRoutes
         }
 
         var (answers, silent) = await call.Silo.PollAsync<JobView>(topic, id);
-        return answers.Count > 0 ? answers.Values.First()
-            : silent.Length > 0 && attempts > 1 ? await AskAsync(call, topic, locally, attempts - 1)
-            : throw new AdminException(
-                404,
-                $"No silo that answers knows the job '{id}'. A silo forgets its jobs when it stops, but changes that "
-                    + "they had requested continue."
-            );
+        if (answers.Count > 0)
+        {
+            return answers.Values.First();
+        }
+
+        if (silent.Length > 0 && attempts > 1)
+        {
+            return await AskAsync(call, topic, locally, attempts - 1);
+        }
+
+        throw new AdminException(
+            404,
+            $"No silo that answers knows the job '{id}'. A silo forgets its jobs when it stops, but changes that "
+                + "they had requested continue."
+        );
     }
 }

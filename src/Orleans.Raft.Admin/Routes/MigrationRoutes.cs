@@ -132,11 +132,20 @@ internal sealed class MigrationRoutes : IAdminRoutes
                 + $"program may write to '{status.OtherProvider}' from now on. Backups will lack these states until the move ends."
                 + (status.HasCopies ? " The copies from the last move must be discarded first." : "");
 
-    private static string BackEffect(RaftMoveStatus status) =>
-        status.IsOutward ? $"Raft will keep the states, and '{status.OtherProvider}' will no longer follow."
-        : status.Phase is RaftMovePhase.InOther
-            ? $"'{status.OtherProvider}' will serve, even if another Raft cluster has taken its states over."
-        : $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {WillKeepCopies}";
+    private static string BackEffect(RaftMoveStatus status)
+    {
+        if (status.IsOutward)
+        {
+            return $"Raft will keep the states, and '{status.OtherProvider}' will no longer follow.";
+        }
+
+        if (status.Phase is RaftMovePhase.InOther)
+        {
+            return $"'{status.OtherProvider}' will serve, even if another Raft cluster has taken its states over.";
+        }
+
+        return $"Calls will wait until '{status.OtherProvider}' has all changes. It will then serve. {WillKeepCopies}";
+    }
 
     private static string FinishEffect(RaftMoveStatus status) =>
         status.IsOutward

@@ -58,8 +58,18 @@ internal sealed class ReminderRoutes : IAdminRoutes
         };
     }
 
-    private static DateTime? NextDue(ReminderEntry entry, DateTime now) =>
-        entry.StartAt >= now ? entry.StartAt
-        : entry.Period <= TimeSpan.Zero || entry.Period > DateTime.MaxValue - now ? null
-        : now.AddTicks(entry.Period.Ticks - ((now - entry.StartAt).Ticks % entry.Period.Ticks));
+    private static DateTime? NextDue(ReminderEntry entry, DateTime now)
+    {
+        if (entry.StartAt >= now)
+        {
+            return entry.StartAt;
+        }
+
+        if (entry.Period <= TimeSpan.Zero || entry.Period > DateTime.MaxValue - now)
+        {
+            return null;
+        }
+
+        return now.AddTicks(entry.Period.Ticks - ((now - entry.StartAt).Ticks % entry.Period.Ticks));
+    }
 }

@@ -39,17 +39,37 @@ internal sealed class ReplicaRebuild(AdminSilo admin, RaftGroupId id, string sil
         var unfit = others
             .Where(one => !one.IsWorking || one.IsLeaving || group.Audit?.Damaged.Contains(one.Silo) is true)
             .ToArray();
-        return group.On(silo.Name) is null && !group.IsPinned ? $"{group.Id} has no replica on {silo.Name}."
-            : silo is not { State: SiloState.Live, IsHolder: true }
-                ? $"{silo.Name} is not a live holder, so it would get no new replica."
-            : others.Length == 0 ? $"{silo.Name} has the only replica of {group.Id}."
-            : others.Length - unfit.Length <= others.Length / 2
-                ? $"Without this replica, {group.Id} has no intact majority: it also lacks the one on {unfit[0].Silo}."
-            : source is null && group.Audit?.Result is RaftAuditResult.Disputed
-                ? $"The replicas of {group.Id} differ. Name the silo whose replica is right with --from."
-            : source is not null && !others.Except(unfit).Any(one => one.Silo == source)
-                ? $"{source} has no other working replica of {group.Id}."
-            : null;
+        if (group.On(silo.Name) is null && !group.IsPinned)
+        {
+            return $"{group.Id} has no replica on {silo.Name}.";
+        }
+
+        if (silo is not { State: SiloState.Live, IsHolder: true })
+        {
+            return $"{silo.Name} is not a live holder, so it would get no new replica.";
+        }
+
+        if (others.Length == 0)
+        {
+            return $"{silo.Name} has the only replica of {group.Id}.";
+        }
+
+        if (others.Length - unfit.Length <= others.Length / 2)
+        {
+            return $"Without this replica, {group.Id} has no intact majority: it also lacks the one on {unfit[0].Silo}.";
+        }
+
+        if (source is null && group.Audit?.Result is RaftAuditResult.Disputed)
+        {
+            return $"The replicas of {group.Id} differ. Name the silo whose replica is right with --from.";
+        }
+
+        if (source is not null && !others.Except(unfit).Any(one => one.Silo == source))
+        {
+            return $"{source} has no other working replica of {group.Id}.";
+        }
+
+        return null;
     }
 
     private async Task RunAsync(GroupView before, Job job)

@@ -94,8 +94,16 @@ internal sealed class StateImportRoutes : IAdminRoutes
     {
         var modes = Enum.GetValues<RaftImportMode>()
             .ToDictionary(static mode => JsonNamingPolicy.KebabCaseLower.ConvertName($"{mode}"));
-        return word is null ? RaftImportMode.AddMissing
-            : modes.TryGetValue(word, out var found) ? found
-            : throw new AdminException(400, $"The 'mode' must be one of: {string.Join(", ", modes.Keys)}.");
+        if (word is null)
+        {
+            return RaftImportMode.AddMissing;
+        }
+
+        if (modes.TryGetValue(word, out var found))
+        {
+            return found;
+        }
+
+        throw new AdminException(400, $"The 'mode' must be one of: {string.Join(", ", modes.Keys)}.");
     }
 }

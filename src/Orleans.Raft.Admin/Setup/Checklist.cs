@@ -10,10 +10,18 @@ namespace Orleans.Raft.Admin;
 /// <param name="Unchecked">The silos of which it is not known.</param>
 internal sealed record ChecklistItem(string Name, string Goal, string Link, string? Advice, string[] Unchecked)
 {
-    public string Result =>
-        Advice is not null ? "advice"
-        : Unchecked.Length > 0 ? "unknown"
-        : "ok";
+    public string Result
+    {
+        get
+        {
+            if (Advice is not null)
+            {
+                return "advice";
+            }
+
+            return Unchecked.Length > 0 ? "unknown" : "ok";
+        }
+    }
 }
 
 /// <summary>

@@ -39,16 +39,25 @@ internal static class JsonRoundTripCheck
         var isOpen =
             info is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null }
             && (type.IsAbstract || (path != "$" && HasSubclass(type)));
-        return type == typeof(object) || isOpen
-                ? $"{path} is declared as {type}, and JSON does not say which class it has"
-            : type.IsArray && !type.IsSZArray ? $"{path} is an array of several dimensions"
-            : info.ElementType is { } element ? WhyUnfit(element, $"{path}[]", seen)
-            : info
-                .Properties.Select(member => WhyUnfit(member, $"{path}.{member.Name}", seen))
-                .Concat(
-                    info.PolymorphismOptions?.DerivedTypes.Select(one => WhyUnfit(one.DerivedType, path, seen)) ?? []
-                )
-                .FirstOrDefault(reason => reason is not null);
+        if (type == typeof(object) || isOpen)
+        {
+            return $"{path} is declared as {type}, and JSON does not say which class it has";
+        }
+
+        if (type.IsArray && !type.IsSZArray)
+        {
+            return $"{path} is an array of several dimensions";
+        }
+
+        if (info.ElementType is { } element)
+        {
+            return WhyUnfit(element, $"{path}[]", seen);
+        }
+
+        return info
+            .Properties.Select(member => WhyUnfit(member, $"{path}.{member.Name}", seen))
+            .Concat(info.PolymorphismOptions?.DerivedTypes.Select(one => WhyUnfit(one.DerivedType, path, seen)) ?? [])
+            .FirstOrDefault(reason => reason is not null);
     }
 
     // A member without a setter is computed from others.

@@ -171,10 +171,20 @@ internal static class StateJson
         var provider = grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName ?? Default;
         return declared.Concat(FindInherited(grain) is { } state ? [new("state", provider, state)] : []).Distinct();
 
-        static Type? FindInherited(Type? type) =>
-            type is null ? null
-            : type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Grain<>) ? type.GenericTypeArguments[0]
-            : FindInherited(type.BaseType);
+        static Type? FindInherited(Type? type)
+        {
+            if (type is null)
+            {
+                return null;
+            }
+
+            if (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Grain<>))
+            {
+                return type.GenericTypeArguments[0];
+            }
+
+            return FindInherited(type.BaseType);
+        }
     }
 
     // Orleans also stores private members that have an [Id].

@@ -89,11 +89,23 @@ internal sealed record ClusterStatus(
     /// <summary>Null unless silos are away.</summary>
     public Headline? Headline => Headline.Of(Problems, Groups, Silos);
 
-    public string Summary =>
-        Problems is [var worst, ..] ? worst.Message
-        : Groups.Moving > 0
-            ? $"Every group has all its copies. Replicas are moving in {MessageText.Count(Groups.Moving, "group")}."
-        : "Every group has a leader and all its copies.";
+    public string Summary
+    {
+        get
+        {
+            if (Problems is [var worst, ..])
+            {
+                return worst.Message;
+            }
+
+            if (Groups.Moving > 0)
+            {
+                return $"Every group has all its copies. Replicas are moving in {MessageText.Count(Groups.Moving, "group")}.";
+            }
+
+            return "Every group has a leader and all its copies.";
+        }
+    }
 
     /// <summary>The sum over the silos that have reported their disks; null if none has.</summary>
     public DiskView? Disk =>

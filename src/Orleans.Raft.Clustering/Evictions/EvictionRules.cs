@@ -85,9 +85,12 @@ internal static class EvictionRules
             .Where(row => row.Silo != facts.Target.Silo && !facts.Silent.Contains(row.Silo))
             .Select(static row => row.SiloName)
             .ToHashSet();
-        return facts.Groups.Any(NeedsTarget) ? EvictionDelayReason.GroupNeedsIt
-            : 3 * evicted >= evicted + living.Count ? EvictionDelayReason.TooManyEvicted
-            : null;
+        if (facts.Groups.Any(NeedsTarget))
+        {
+            return EvictionDelayReason.GroupNeedsIt;
+        }
+
+        return 3 * evicted >= evicted + living.Count ? EvictionDelayReason.TooManyEvicted : null;
 
         // A group of one or two replicas tolerates no loss, and would delay every eviction.
         bool NeedsTarget(string[] silos) =>

@@ -68,9 +68,18 @@ internal sealed class ProbeSettings(
             options.LivenessEnabled
         );
 
-    private string? FindObstacle(ClusterMembershipOptions options) =>
-        !ProbesOf(options).Equals(ProbesOf(Defaults)) ? "the application sets the probes of ClusterMembershipOptions"
-        : raft.Value.SilentConnectionTimeout is not null ? "the application sets RaftOptions.SilentConnectionTimeout"
-        : !connections.AreKnown ? "this release of Orleans has other internals"
-        : null;
+    private string? FindObstacle(ClusterMembershipOptions options)
+    {
+        if (!ProbesOf(options).Equals(ProbesOf(Defaults)))
+        {
+            return "the application sets the probes of ClusterMembershipOptions";
+        }
+
+        if (raft.Value.SilentConnectionTimeout is not null)
+        {
+            return "the application sets RaftOptions.SilentConnectionTimeout";
+        }
+
+        return !connections.AreKnown ? "this release of Orleans has other internals" : null;
+    }
 }

@@ -96,11 +96,17 @@ internal sealed partial class LeasedMembershipTable : ICancellableMembershipTabl
         }
         else if (leaseRecord.HasLease && entry.Status is SiloStatus.Dead)
         {
-            return !_hasJoined ? EvictAsync(entry.SiloAddress, cancellationToken)
-                : _declarations.Remaining(entry.SiloAddress) == TimeSpan.Zero
-                    ? _table.UpdateRowAsync(entry, etag, tableVersion, cancellationToken)
-                : leaseRecord.IsDeclaredDead ? Task.FromResult(false)
-                : DeclareAsync(entry, etag, cancellationToken);
+            if (!_hasJoined)
+            {
+                return EvictAsync(entry.SiloAddress, cancellationToken);
+            }
+
+            if (_declarations.Remaining(entry.SiloAddress) == TimeSpan.Zero)
+            {
+                return _table.UpdateRowAsync(entry, etag, tableVersion, cancellationToken);
+            }
+
+            return leaseRecord.IsDeclaredDead ? Task.FromResult(false) : DeclareAsync(entry, etag, cancellationToken);
         }
         else if (leaseRecord.IsDeclaredDead)
         {

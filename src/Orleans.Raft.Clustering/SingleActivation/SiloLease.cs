@@ -111,12 +111,20 @@ internal sealed partial class SiloLease
         {
             lock (_lock)
             {
-                return _over.Length > 0 ? $"{_over} It serves no grain calls any more, and ends."
-                    : _asked == long.MinValue ? "The membership table has not confirmed yet that this silo is a member."
-                    : string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"The membership table has not confirmed for {_clock.GetElapsedTime(_asked).TotalSeconds:0.0} s that this silo was not declared dead; its lease is {Length.TotalSeconds:0.###} s. It serves again when the table answers, for which Raft clustering needs a majority of the voters. Last answer: {(_failure.Length > 0 ? _failure : "none since")}"
-                    );
+                if (_over.Length > 0)
+                {
+                    return $"{_over} It serves no grain calls any more, and ends.";
+                }
+
+                if (_asked == long.MinValue)
+                {
+                    return "The membership table has not confirmed yet that this silo is a member.";
+                }
+
+                return string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"The membership table has not confirmed for {_clock.GetElapsedTime(_asked).TotalSeconds:0.0} s that this silo was not declared dead; its lease is {Length.TotalSeconds:0.###} s. It serves again when the table answers, for which Raft clustering needs a majority of the voters. Last answer: {(_failure.Length > 0 ? _failure : "none since")}"
+                );
             }
         }
     }

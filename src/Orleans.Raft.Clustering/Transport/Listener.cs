@@ -180,10 +180,20 @@ internal sealed partial class Listener(
     }
 
     // Clients are refused before the listener is full, so that voters and silos still get a connection.
-    private string? Admit(PeerIdentity peer, string? readOnly) =>
-        peer.IsVoter || peer.IsSilo ? readOnly ?? handler.Admit(peer)
-        : _connections.Count <= TransportLimits.MaxClientConnections ? handler.Admit(peer)
-        : $"{TransportLimits.MaxClientConnections} connections are open.";
+    private string? Admit(PeerIdentity peer, string? readOnly)
+    {
+        if (peer.IsVoter || peer.IsSilo)
+        {
+            return readOnly ?? handler.Admit(peer);
+        }
+
+        if (_connections.Count <= TransportLimits.MaxClientConnections)
+        {
+            return handler.Admit(peer);
+        }
+
+        return $"{TransportLimits.MaxClientConnections} connections are open.";
+    }
 
     [LoggerMessage(
         Level = LogLevel.Warning,

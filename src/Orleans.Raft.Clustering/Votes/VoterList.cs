@@ -20,10 +20,15 @@ internal sealed record VoterList(ImmutableSortedDictionary<string, string> Candi
         new(candidates, count ?? LargestCount(candidates.Count));
 
     /// <summary>The largest of one, three and five that so many silos allow.</summary>
-    public static int LargestCount(int silos) =>
-        silos >= 5 ? 5
-        : silos >= 3 ? 3
-        : 1;
+    public static int LargestCount(int silos)
+    {
+        if (silos >= 5)
+        {
+            return 5;
+        }
+
+        return silos >= 3 ? 3 : 1;
+    }
 
     /// <summary>A list as text. Lists agree if their texts are equal, whatever their addresses.</summary>
     public static string Describe(IEnumerable<string> keys, int count) => $"{count} of [{string.Join(", ", keys)}]";

@@ -92,13 +92,17 @@ internal static class VoterPlanner
         }
 
         var plan = picture.IsMoving ? Redirect(picture, unchangedFor) : RepairOrFollow(picture);
-        return picture.Settings.Mode is AutopilotMode.On
-                ? plan with
-                {
-                    Steps = [.. RecordDeaths(picture), .. plan.Steps],
-                }
-            : plan.Move is null ? plan
-            : VoterPlan.Wait($"{plan.Move}, once RaftOptions.Autopilot is On for all silos in Voters");
+        if (picture.Settings.Mode is AutopilotMode.On)
+        {
+            return plan with { Steps = [.. RecordDeaths(picture), .. plan.Steps] };
+        }
+
+        if (plan.Move is null)
+        {
+            return plan;
+        }
+
+        return VoterPlan.Wait($"{plan.Move}, once RaftOptions.Autopilot is On for all silos in Voters");
     }
 
     // The record lets a later leader go on at once, also in the rolling restart that takes the dead out of the list.
@@ -129,10 +133,22 @@ internal static class VoterPlanner
         var newcomers = Array.FindAll(picture.All, one =>
             one is { IsSpare: true, IsRunning: true } && one.Vote!.Count > agreed?.Count
         );
-        return next.Move is not null ? next
-            : repair.Obstacle is not null ? repair
-            : next.Obstacle is null && newcomers.Length > 0 ? WaitForAgreement([.. concerned, .. newcomers])
-            : next;
+        if (next.Move is not null)
+        {
+            return next;
+        }
+
+        if (repair.Obstacle is not null)
+        {
+            return repair;
+        }
+
+        if (next.Obstacle is null && newcomers.Length > 0)
+        {
+            return WaitForAgreement([.. concerned, .. newcomers]);
+        }
+
+        return next;
     }
 
     private static VoterPlan WaitForAgreement(EligibleVoter[] silos)
@@ -171,12 +187,20 @@ internal static class VoterPlanner
         var isOverdue = unchangedFor >= picture.Settings.DeadAfter && unchangedFor >= LeastCatchUpTime;
         var lost = Array.Find(picture.Voters, picture.IsDead)
             ?? Array.Find(picture.Voters, one => isOverdue && Lags(picture, one));
-        return lost is null ? new()
-            : picture.IsDead(lost) ? CallOff(picture, lost, $"{lost.Name} is lost")
-            : CallOff(picture, lost, $"{lost.Name} does not catch up") with
-            {
-                Lagging = lost.IsRunning ? lost.Binding : null,
-            };
+        if (lost is null)
+        {
+            return new();
+        }
+
+        if (picture.IsDead(lost))
+        {
+            return CallOff(picture, lost, $"{lost.Name} is lost");
+        }
+
+        return CallOff(picture, lost, $"{lost.Name} does not catch up") with
+        {
+            Lagging = lost.IsRunning ? lost.Binding : null,
+        };
     }
 
     private static VoterPlan CallOff(ObservedVoters picture, EligibleVoter lost, string reason)
@@ -194,9 +218,17 @@ internal static class VoterPlanner
             return Keep(leaving, picture.IsComing(lost) ? [lost] : [], reason);
         }
 
-        return Array.Find(leaving, static one => one.IsRunning) is { } kept ? Keep([kept], [lost], reason)
-            : picture.IsComing(lost) && picture.Voters.Length > 1 ? Move([], [lost], reason)
-            : VoterPlan.Wait($"{reason}, and there is no spare. Start a silo listed in its own Voters");
+        if (Array.Find(leaving, static one => one.IsRunning) is { } kept)
+        {
+            return Keep([kept], [lost], reason);
+        }
+
+        if (picture.IsComing(lost) && picture.Voters.Length > 1)
+        {
+            return Move([], [lost], reason);
+        }
+
+        return VoterPlan.Wait($"{reason}, and there is no spare. Start a silo listed in its own Voters");
     }
 
     private static VoterPlan Keep(EligibleVoter[] kept, EligibleVoter[] leave, string reason) =>
@@ -250,10 +282,20 @@ internal static class VoterPlanner
     }
 
     // A spare may be the last silo of a rolling restart. But one that stays away must not hold up the others.
-    private static bool MayBeRestarting(ObservedVoters picture, EligibleVoter spare) =>
-        spare.IsRunning ? !picture.IsSettled(spare)
-        : spare.Seen.IsDown ? spare.Seen.DownFor < picture.Settings.SettleTime
-        : spare.Vote?.ListedTicks < picture.Settings.SettleTime.Ticks;
+    private static bool MayBeRestarting(ObservedVoters picture, EligibleVoter spare)
+    {
+        if (spare.IsRunning)
+        {
+            return !picture.IsSettled(spare);
+        }
+
+        if (spare.Seen.IsDown)
+        {
+            return spare.Seen.DownFor < picture.Settings.SettleTime;
+        }
+
+        return spare.Vote?.ListedTicks < picture.Settings.SettleTime.Ticks;
+    }
 
     // The number of voters never becomes even, and falls only if the configuration says so.
     private static List<EligibleVoter> Choose(ObservedVoters picture, VoteReport agreed, EligibleVoter[] pool)
@@ -282,10 +324,20 @@ internal static class VoterPlanner
     }
 
     // Null if the list itself is the reason.
-    private static string? ExplainChoice(ObservedVoters picture, VoteReport agreed, EligibleVoter[] leave) =>
-        agreed.Count != picture.Voters.Length || leave.Any(one => !agreed.Candidates.Contains(one.Name)) ? null
-        : leave.All(static one => one.Declines) ? $"RaftOptions.HoldsReplicas is false on {Name(leave)}"
-        : "that spreads the voters over more zones";
+    private static string? ExplainChoice(ObservedVoters picture, VoteReport agreed, EligibleVoter[] leave)
+    {
+        if (agreed.Count != picture.Voters.Length || leave.Any(one => !agreed.Candidates.Contains(one.Name)))
+        {
+            return null;
+        }
+
+        if (leave.All(static one => one.Declines))
+        {
+            return $"RaftOptions.HoldsReplicas is false on {Name(leave)}";
+        }
+
+        return "that spreads the voters over more zones";
+    }
 
     private static VoterPlan Move(EligibleVoter[] add, EligibleVoter[] leave, string reason)
     {

@@ -39,10 +39,15 @@ internal sealed class LogScrub(IFileSystem files, WalPaths paths)
     /// <summary>
     /// The damage that a failed read shows, without the advice for a directory that does not open; null if it shows none.
     /// </summary>
-    public static string? Describe(Exception failure) =>
-        failure is CorruptionException e ? $"{e.File}, offset {e.Offset}: expected {e.Expected}, found {e.Found}"
-        : DiskError.IsBadMedium(failure) ? failure.Message
-        : null;
+    public static string? Describe(Exception failure)
+    {
+        if (failure is CorruptionException e)
+        {
+            return $"{e.File}, offset {e.Offset}: expected {e.Expected}, found {e.Found}";
+        }
+
+        return DiskError.IsBadMedium(failure) ? failure.Message : null;
+    }
 
     private async Task<string?> ReadSegmentsAsync(ILogStore log, Func<long, Task> pace)
     {
@@ -97,10 +102,15 @@ internal sealed class LogScrub(IFileSystem files, WalPaths paths)
         return next > 0 && next <= durable && IsListed(end.Segment) ? end.Damage : null;
     }
 
-    private static long FindFirst(SegmentReader reader, ManifestEntry listed) =>
-        listed.IsSealed ? listed.FirstSequence
-        : listed.Segment == 1 ? 1
-        : reader.FindAtLeast(0)?.Sequence ?? 1;
+    private static long FindFirst(SegmentReader reader, ManifestEntry listed)
+    {
+        if (listed.IsSealed)
+        {
+            return listed.FirstSequence;
+        }
+
+        return listed.Segment == 1 ? 1 : reader.FindAtLeast(0)?.Sequence ?? 1;
+    }
 
     private Manifest ReadManifest() =>
         Manifest.ReadFor(files, paths.Manifest, IdentityFile.Read(files, paths.Identity).StoreId);

@@ -54,9 +54,12 @@ internal sealed partial class RocksStateStore
         public byte[]? Get(ReadOnlySpan<byte> key)
         {
             ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
-            return pending is not null && pending.TryGet(key, out var value) ? value
-                : IsCachedOnly ? GetCached(key)
-                : store.Get(generation, key, options);
+            if (pending is not null && pending.TryGet(key, out var value))
+            {
+                return value;
+            }
+
+            return IsCachedOnly ? GetCached(key) : store.Get(generation, key, options);
         }
 
         public IEnumerable<StateRow> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to) =>

@@ -122,10 +122,17 @@ internal sealed class WalReplay(object home)
         var item = new IndexItem(kind, type, 0, group, term, index, offset, length);
         Apply(segment, in item, body.Slice(position + RecordHeader.Size, length));
         position += record.RecordSize;
-        return kind is RecordKind.Entry or RecordKind.MovedEntry ? item
-            : kind is RecordKind.Reset or RecordKind.Compact ? item with { Offset = 0, PayloadLength = 0 }
-            : kind is RecordKind.RemoveGroup ? item with { Index = 0, Offset = 0, PayloadLength = 0 }
-            : null;
+        if (kind is RecordKind.Entry or RecordKind.MovedEntry)
+        {
+            return item;
+        }
+
+        if (kind is RecordKind.Reset or RecordKind.Compact)
+        {
+            return item with { Offset = 0, PayloadLength = 0 };
+        }
+
+        return kind is RecordKind.RemoveGroup ? item with { Index = 0, Offset = 0, PayloadLength = 0 } : null;
     }
 
     private void Apply(Segment segment, in IndexItem record, ReadOnlySpan<byte> payload)

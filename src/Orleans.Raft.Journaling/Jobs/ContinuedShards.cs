@@ -48,10 +48,17 @@ internal sealed partial class ContinuedShards(
     public Task PrepareAsync(RaftJournalStorage storage, DateTimeOffset due)
     {
         var start = new DateTimeOffset(due.UtcTicks - (due.UtcTicks % _options.ShardDuration.Ticks), TimeSpan.Zero);
-        return _days.TryGetValue(start, out var known) ? known.Value
-            : _makeWritable is null || _host.ApplicationStopping.IsCancellationRequested || !far.StaysFar(start)
-                ? Task.CompletedTask
-            : _days.GetOrAdd(start, new Lazy<Task>(() => Task.Run(() => ContinueAsync(storage, start)))).Value;
+        if (_days.TryGetValue(start, out var known))
+        {
+            return known.Value;
+        }
+
+        if (_makeWritable is null || _host.ApplicationStopping.IsCancellationRequested || !far.StaysFar(start))
+        {
+            return Task.CompletedTask;
+        }
+
+        return _days.GetOrAdd(start, new Lazy<Task>(() => Task.Run(() => ContinueAsync(storage, start)))).Value;
     }
 
     private async Task ContinueAsync(RaftJournalStorage storage, DateTimeOffset start)

@@ -144,13 +144,20 @@ internal sealed class BackupPeers(BackupContext silo)
                 .DistinctBy(static copy => copy.Backup.Id)
                 .Select(static copy => $"{copy.Backup.Id} on {copy.Silo}, as of {copy.Backup.Time:u}"),
         ];
-        return copies.Length == 0 ? throw NotFound(id is null ? $"'{name}'" : $"'{name}' with the id {id}", places)
-            : different.Length > 1
-                ? throw new RaftException(
-                    $"Several backups have the name '{name}': {string.Join("; ", different)}. Choose one with --id, "
-                        + "or with --backup-id in a command for a state."
-                )
-            : copies;
+        if (copies.Length == 0)
+        {
+            throw NotFound(id is null ? $"'{name}'" : $"'{name}' with the id {id}", places);
+        }
+
+        if (different.Length > 1)
+        {
+            throw new RaftException(
+                $"Several backups have the name '{name}': {string.Join("; ", different)}. Choose one with --id, "
+                    + "or with --backup-id in a command for a state."
+            );
+        }
+
+        return copies;
     }
 
     /// <summary>Deletes a backup from a silo's sink.</summary>

@@ -40,12 +40,28 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
             );
 
     /// <summary>What to do if there is no recent backup.</summary>
-    public Remedy Remedy =>
-        Sink is null ? Remedies.BackupWithoutPlace()
-        : silo.Options.Interval is not null && silo.MetadataStore.Known.Lease?.Failure is not null
-            ? Remedies.BackupFailing()
-        : Condition is { LacksOnlyIncrements: true } ? Remedies.IncrementsOverdue()
-        : Remedies.BackupOverdue();
+    public Remedy Remedy
+    {
+        get
+        {
+            if (Sink is null)
+            {
+                return Remedies.BackupWithoutPlace();
+            }
+
+            if (silo.Options.Interval is not null && silo.MetadataStore.Known.Lease?.Failure is not null)
+            {
+                return Remedies.BackupFailing();
+            }
+
+            if (Condition is { LacksOnlyIncrements: true })
+            {
+                return Remedies.IncrementsOverdue();
+            }
+
+            return Remedies.BackupOverdue();
+        }
+    }
 
     /// <inheritdoc/>
     public bool IsFromCatalog => true;

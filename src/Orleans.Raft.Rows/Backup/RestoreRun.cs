@@ -149,16 +149,24 @@ internal sealed class RestoreRun(
     }
 
     // The backup and this cluster must agree on which storage has the records (docs/safety/moves.md#backups-of-moves).
-    private static string? WhyMisplaced(RaftBackupPart part, IBackupFamily family, BackupMetadata metadata) =>
-        part.IsElsewhere
-            ? $"The backup lacks the {part.Kind} of '{part.Name}', because another storage had them when it was taken. "
+    private static string? WhyMisplaced(RaftBackupPart part, IBackupFamily family, BackupMetadata metadata)
+    {
+        if (part.IsElsewhere)
+        {
+            return $"The backup lacks the {part.Kind} of '{part.Name}', because another storage had them when it was taken. "
                 + "Choose a backup from a time at which Raft had them, or let the silos use that storage again. To start "
-                + $"without them, add --skip {part.Name}."
-        : metadata.IsElsewhere(family)
-            ? $"The backup has the {part.Kind} of '{part.Name}', but this cluster expects them in another storage. To "
+                + $"without them, add --skip {part.Name}.";
+        }
+
+        if (metadata.IsElsewhere(family))
+        {
+            return $"The backup has the {part.Kind} of '{part.Name}', but this cluster expects them in another storage. To "
                 + $"restore them, start the silos {(family.MigrationCall is { } call ? $"without {call} and " : "")}with empty "
-                + $"data directories. If the other storage has the current ones, add --skip {part.Name}."
-        : null;
+                + $"data directories. If the other storage has the current ones, add --skip {part.Name}.";
+        }
+
+        return null;
+    }
 
     public async Task RequireLevelAsync(RaftBackup backup, CancellationToken cancellationToken)
     {

@@ -74,8 +74,16 @@ internal sealed class HashRing(GroupFamily family)
             return [(0, uint.MaxValue)];
         }
 
-        return begin < end ? [(begin + 1, end)]
-            : begin == uint.MaxValue ? [(0, end)]
-            : [(0, end), (begin + 1, uint.MaxValue)];
+        if (begin < end)
+        {
+            return [(begin + 1, end)];
+        }
+
+        if (begin == uint.MaxValue)
+        {
+            return [(0, end)];
+        }
+
+        return [(0, end), (begin + 1, uint.MaxValue)];
     }
 }

@@ -47,11 +47,25 @@ internal static class RowRangeReader
 
     /// <summary>Reads the answer to a query.</summary>
     /// <exception cref="RaftException">It is a refusal, or unreadable.</exception>
-    public static RowAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes) =>
-        !RowAnswer.TryDecode(bytes, out var answer) ? throw Unreadable(group, bytes)
-        : answer.Result is RowResult.NotOwned ? throw new SlotElsewhereException(group)
-        : answer.Result is RowResult.Done ? answer
-        : throw Unreadable(group, bytes);
+    public static RowAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
+    {
+        if (!RowAnswer.TryDecode(bytes, out var answer))
+        {
+            throw Unreadable(group, bytes);
+        }
+
+        if (answer.Result is RowResult.NotOwned)
+        {
+            throw new SlotElsewhereException(group);
+        }
+
+        if (answer.Result is RowResult.Done)
+        {
+            return answer;
+        }
+
+        throw Unreadable(group, bytes);
+    }
 
     private static RaftException Unreadable(RaftGroupId group, ReadOnlyMemory<byte> answer) =>
         new(

@@ -60,8 +60,18 @@ internal readonly record struct KeyRange(ReadOnlyMemory<byte> From, ReadOnlyMemo
     /// <paramref name="end"/> (inclusive), in ascending order. The range wraps around the ring unless the end is greater
     /// than the beginning.
     /// </summary>
-    public static KeyRange[] Of(uint begin, uint end) =>
-        begin < end ? [new KeyRange(RowKey.AfterHash(begin), RowKey.AfterHash(end))]
-        : begin == end ? [OfHashes(0, uint.MaxValue)]
-        : [OfHashes(0, end), new KeyRange(RowKey.AfterHash(begin), RowKey.AfterHash(uint.MaxValue))];
+    public static KeyRange[] Of(uint begin, uint end)
+    {
+        if (begin < end)
+        {
+            return [new KeyRange(RowKey.AfterHash(begin), RowKey.AfterHash(end))];
+        }
+
+        if (begin == end)
+        {
+            return [OfHashes(0, uint.MaxValue)];
+        }
+
+        return [OfHashes(0, end), new KeyRange(RowKey.AfterHash(begin), RowKey.AfterHash(uint.MaxValue))];
+    }
 }

@@ -39,10 +39,15 @@ internal sealed class SlotMachine(GroupOrigin origin, IRowMachine machine) : ISl
     }
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
-        !RowQuery.TryDecode(query, out var decoded) ? RowAnswer.Of(RowResult.Malformed).Encode()
-        : decoded.IsWorkWanted ? FindWork(rows, decoded.After.Span).Encode()
-        : Read(rows, decoded);
+    public ReadOnlyMemory<byte> Query(GenerationRows rows, ReadOnlyMemory<byte> query)
+    {
+        if (!RowQuery.TryDecode(query, out var decoded))
+        {
+            return RowAnswer.Of(RowResult.Malformed).Encode();
+        }
+
+        return decoded.IsWorkWanted ? FindWork(rows, decoded.After.Span).Encode() : Read(rows, decoded);
+    }
 
     /// <inheritdoc/>
     public byte[]? RowOf(ReadOnlyMemory<byte> command) =>

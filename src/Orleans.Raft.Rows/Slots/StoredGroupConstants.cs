@@ -88,10 +88,15 @@ internal sealed class StoredGroupConstants(GroupOrigin origin)
 
     private GroupConstants Decode(byte[]? row) => row is null ? First : GroupConstants.Decode(row);
 
-    private KnownConstants? Known(long generation) =>
-        _applied is { } applied && applied.Generation == generation ? applied
-        : _loaded is { } loaded && loaded.Generation == generation ? loaded
-        : null;
+    private KnownConstants? Known(long generation)
+    {
+        if (_applied is { } applied && applied.Generation == generation)
+        {
+            return applied;
+        }
+
+        return _loaded is { } loaded && loaded.Generation == generation ? loaded : null;
+    }
 
     private GroupConstants Learn(long generation, GroupConstants constants)
     {

@@ -68,8 +68,18 @@ internal sealed class RowKeyLayout : IRowLayout
     public int SlotOf(ReadOnlySpan<byte> key) => RowKey.TryGetSlot(key, out var slot) ? slot : IRowLayout.Stays;
 
     /// <inheritdoc/>
-    public byte[]? Seek(ReadOnlySpan<byte> key, SlotRange slots) =>
-        !RowKey.IsHashFirst(key[0]) ? null
-        : SlotOf(key) < slots.First ? RowKey.Create(key[0], (uint)slots.First << RowKey.SlotShift, [])
-        : [(byte)(key[0] + 1)];
+    public byte[]? Seek(ReadOnlySpan<byte> key, SlotRange slots)
+    {
+        if (!RowKey.IsHashFirst(key[0]))
+        {
+            return null;
+        }
+
+        if (SlotOf(key) < slots.First)
+        {
+            return RowKey.Create(key[0], (uint)slots.First << RowKey.SlotShift, []);
+        }
+
+        return [(byte)(key[0] + 1)];
+    }
 }

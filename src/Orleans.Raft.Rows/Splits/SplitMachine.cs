@@ -123,12 +123,25 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => machine.HeadBytesOf(key, row);
 
     /// <inheritdoc/>
-    public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
-        query.IsEmpty ? QueryScope.Nothing
-        : ChangeCodec.IsMessage(query) ? QueryScope.Page
-        : !SplitCodec.IsMessage(query) ? machine.ReachOf(query)
-        : query.Length == SplitCodec.Status.Length ? QueryScope.Ranges
-        : QueryScope.Page;
+    public QueryScope ReachOf(ReadOnlyMemory<byte> query)
+    {
+        if (query.IsEmpty)
+        {
+            return QueryScope.Nothing;
+        }
+
+        if (ChangeCodec.IsMessage(query))
+        {
+            return QueryScope.Page;
+        }
+
+        if (!SplitCodec.IsMessage(query))
+        {
+            return machine.ReachOf(query);
+        }
+
+        return query.Length == SplitCodec.Status.Length ? QueryScope.Ranges : QueryScope.Page;
+    }
 
     /// <inheritdoc/>
     public byte[] RowOfQuery(ReadOnlyMemory<byte> query) => machine.RowOfQuery(query);
@@ -258,9 +271,17 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
             (command.Target != 0 && machine.StoredConstants.Of(rows).Owns((ushort)command.First))
             || (isOwn && progress.Stage is SplitStage.Sealed);
         KeepUpTo(rows, command.KeptLast);
-        return mustSeal ? Start(SplitStage.Sealed, command)
-            : isOwn ? new SplitProgress(progress)
-            : new SplitProgress();
+        if (mustSeal)
+        {
+            return Start(SplitStage.Sealed, command);
+        }
+
+        if (isOwn)
+        {
+            return new SplitProgress(progress);
+        }
+
+        return new SplitProgress();
     }
 
     private void TakeOver(IScannedRows rows) =>
@@ -322,10 +343,20 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
         return _applied.Progress;
     }
 
-    private SplitProgress Decode(byte[]? row) =>
-        row is not null ? SplitProgress.Parser.ParseFrom(row)
-        : origin.Taken is null ? new SplitProgress()
-        : new SplitProgress { Stage = SplitStage.Receiving };
+    private SplitProgress Decode(byte[]? row)
+    {
+        if (row is not null)
+        {
+            return SplitProgress.Parser.ParseFrom(row);
+        }
+
+        if (origin.Taken is null)
+        {
+            return new SplitProgress();
+        }
+
+        return new SplitProgress { Stage = SplitStage.Receiving };
+    }
 
     /// <summary>Rows that record each change in the slots that are being copied.</summary>
     private sealed class RecordingRows(IScannedRows rows, IRowLayout layout, SplitProgress progress)

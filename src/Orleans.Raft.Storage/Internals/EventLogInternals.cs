@@ -34,9 +34,18 @@ internal static class EventLogInternals
     public const string Loss = "An event-sourced grain has no outbox, and hangs on a write that can never succeed.";
 
     /// <summary>For the <see cref="OrleansInternalsCheck"/>.</summary>
-    public static IEnumerable<string> FindDifferences(IServiceProvider services) =>
-        EventLogInternals<object, object>.Adaptor is null ? ["JournaledGrain has no property LogViewAdaptor"]
-        : EventLogInternals<object, object>.DropEvents is null
-            ? ["PrimaryBasedLogViewAdaptor has no method ResetTentativeState"]
-        : [];
+    public static IEnumerable<string> FindDifferences(IServiceProvider services)
+    {
+        if (EventLogInternals<object, object>.Adaptor is null)
+        {
+            return ["JournaledGrain has no property LogViewAdaptor"];
+        }
+
+        if (EventLogInternals<object, object>.DropEvents is null)
+        {
+            return ["PrimaryBasedLogViewAdaptor has no method ResetTentativeState"];
+        }
+
+        return [];
+    }
 }

@@ -19,13 +19,23 @@ internal static class OwnStateField
 
     /// <summary>The field of a grain class; null if the class is no <see cref="Grain{TGrainState}"/>.</summary>
     /// <exception cref="OrleansConfigurationException">This release of Orleans differs.</exception>
-    public static FieldInfo? Of(Type? grainClass) =>
-        grainClass is null ? null
-        : !Is(grainClass, typeof(Grain<>)) ? Of(grainClass.BaseType)
-        : FieldOf(grainClass)
+    public static FieldInfo? Of(Type? grainClass)
+    {
+        if (grainClass is null)
+        {
+            return null;
+        }
+
+        if (!Is(grainClass, typeof(Grain<>)))
+        {
+            return Of(grainClass.BaseType);
+        }
+
+        return FieldOf(grainClass)
             ?? throw OrleansInternalsCheck.Unsupported(
                 ("An outbox for the state of Grain<TState>, unlike one for a [PersistentState] parameter,", Difference)
             );
+    }
 
     private static FieldInfo? FieldOf(Type grain) =>
         Array.FindAll(grain.GetFields(BindingFlags.Instance | BindingFlags.NonPublic), static field =>

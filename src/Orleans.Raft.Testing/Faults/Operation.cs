@@ -36,10 +36,18 @@ internal sealed record Operation(GrainId Grain, string? StateName, StreamId? Str
     /// <summary>What the grain stores outside of its state; null unless it is such a request.</summary>
     public OperationKind? Request { get; init; }
 
-    public OperationKind Kind =>
-        IsWrite ? OperationKind.Write
-        : Stream is null ? Request ?? OperationKind.Answer
-        : OperationKind.Delivery;
+    public OperationKind Kind
+    {
+        get
+        {
+            if (IsWrite)
+            {
+                return OperationKind.Write;
+            }
+
+            return Stream is null ? Request ?? OperationKind.Answer : OperationKind.Delivery;
+        }
+    }
 
     public bool IsWrite => StateName is not null;
 }

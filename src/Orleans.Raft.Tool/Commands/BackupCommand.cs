@@ -249,10 +249,20 @@ internal sealed class BackupCommand : IRemoteCommand
     }
 
     // Increments of earlier releases have no counts, nor have those that were written while the keys were being read.
-    private static object CountAtLastRestorePoint(JsonNode backup, string kind) =>
-        backup["chain"].Number(kind) is { } count ? NumericText.Of(count)
-        : backup["chain"] is null ? NumericText.Of(Sum(backup, "records", kind))
-        : $"{NumericText.Of(Sum(backup, "records", kind))} at first";
+    private static object CountAtLastRestorePoint(JsonNode backup, string kind)
+    {
+        if (backup["chain"].Number(kind) is { } count)
+        {
+            return NumericText.Of(count);
+        }
+
+        if (backup["chain"] is null)
+        {
+            return NumericText.Of(Sum(backup, "records", kind));
+        }
+
+        return $"{NumericText.Of(Sum(backup, "records", kind))} at first";
+    }
 
     private static string ClusterOf(JsonNode one, JsonNode all) =>
         one.Text("cluster") == all.Text("cluster") ? "this" : one.Text("cluster")[..8];

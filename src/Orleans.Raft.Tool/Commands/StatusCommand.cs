@@ -175,12 +175,18 @@ internal sealed class StatusCommand : IRemoteCommand
     }
 
     // One kind of background work, on all silos.
-    private static string Describe(IGrouping<string, JsonNode> kind) =>
-        kind.SelectMany(one => one.Items("failing")).Select(group => $"{group}").Distinct().ToList()
+    private static string Describe(IGrouping<string, JsonNode> kind)
+    {
+        if (
+            kind.SelectMany(one => one.Items("failing")).Select(group => $"{group}").Distinct().ToList()
             is [var first, ..] failing
-            ? $"{kind.Key} (failing in {first}{(failing.Count > 1 ? $" and {failing.Count - 1} more" : "")})"
-        : kind.Any(one => one.Number("busy") > 0) ? $"{kind.Key} (busy)"
-        : kind.Key;
+        )
+        {
+            return $"{kind.Key} (failing in {first}{(failing.Count > 1 ? $" and {failing.Count - 1} more" : "")})";
+        }
+
+        return kind.Any(one => one.Number("busy") > 0) ? $"{kind.Key} (busy)" : kind.Key;
+    }
 
     private static void PrintDetails(Session session, JsonNode status, JsonNode[] silos)
     {

@@ -55,10 +55,15 @@ internal sealed class StateBatch
         _lookup.TryGetValue(key, out var value) ? value?.AsSpan().ToArray() : _store.Get(Generation, key);
 
     /// <summary>As <see cref="Get"/>, without a copy: for a caller that does not change the value.</summary>
-    internal byte[]? Peek(ReadOnlySpan<byte> key) =>
-        _lookup.TryGetValue(key, out var value) ? value
-        : _store is ISharedRows shared ? shared.Peek(Generation, key)
-        : _store.Get(Generation, key);
+    internal byte[]? Peek(ReadOnlySpan<byte> key)
+    {
+        if (_lookup.TryGetValue(key, out var value))
+        {
+            return value;
+        }
+
+        return _store is ISharedRows shared ? shared.Peek(Generation, key) : _store.Get(Generation, key);
+    }
 
     /// <summary>Stores a row. The value is kept, not copied.</summary>
     public void Put(ReadOnlySpan<byte> key, byte[] value)

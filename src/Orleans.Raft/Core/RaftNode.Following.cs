@@ -40,10 +40,15 @@ public sealed partial class RaftNode
         return OnLeaderMessage(message);
     }
 
-    private StepResult OnLeaderMessage(Message message) =>
-        message.Type is MessageType.MsgApp ? OnAppend(message)
-        : message.Type is MessageType.MsgHeartbeat ? OnHeartbeat(message)
-        : OnSnapshot(message);
+    private StepResult OnLeaderMessage(Message message)
+    {
+        if (message.Type is MessageType.MsgApp)
+        {
+            return OnAppend(message);
+        }
+
+        return message.Type is MessageType.MsgHeartbeat ? OnHeartbeat(message) : OnSnapshot(message);
+    }
 
     /// <summary>
     /// AppendEntries, receiver (Raft figure 2). <see cref="StepWithTerm"/> implements rule 1, and

@@ -36,12 +36,27 @@ public sealed partial class RaftNode
         // change must build on it. (In thesis §4.1 a change takes effect when it is appended, so a change that is never
         // committed has to be undone.)
         var isLeaving = change.Changes.IsEmpty;
-        return _pendingConfIndex > _log.Applied ? RefusalReason.ConfChangePending
-            : _tracker.Config.Voters.IsJoint && !isLeaving ? RefusalReason.ConfChangeJoint
-            : !_tracker.Config.Voters.IsJoint && isLeaving ? RefusalReason.ConfChangeNotJoint
-            : _config.RefuseConfChanges && ConfChanger.Check(_tracker, change) is not null
-                ? RefusalReason.ConfChangeImpossible
-            : RefusalReason.None;
+        if (_pendingConfIndex > _log.Applied)
+        {
+            return RefusalReason.ConfChangePending;
+        }
+
+        if (_tracker.Config.Voters.IsJoint && !isLeaving)
+        {
+            return RefusalReason.ConfChangeJoint;
+        }
+
+        if (!_tracker.Config.Voters.IsJoint && isLeaving)
+        {
+            return RefusalReason.ConfChangeNotJoint;
+        }
+
+        if (_config.RefuseConfChanges && ConfChanger.Check(_tracker, change) is not null)
+        {
+            return RefusalReason.ConfChangeImpossible;
+        }
+
+        return RefusalReason.None;
     }
 
     /// <summary>

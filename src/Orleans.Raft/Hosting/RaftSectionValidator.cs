@@ -134,12 +134,17 @@ internal sealed partial class RaftSectionValidator(
                 : $"names no option, and has no effect. The options of that section are {string.Join(", ", names)}.";
         }
 
-        return !names.Contains(option.Name) ? $"has no effect, because only code can set {options.Name}.{option.Name}."
-            : !key.Exists()
-            && option.PropertyType.IsValueType
-            && Nullable.GetUnderlyingType(option.PropertyType) is null
-                ? "is null. Give it a value, or leave the key out to get the default."
-            : null;
+        if (!names.Contains(option.Name))
+        {
+            return $"has no effect, because only code can set {options.Name}.{option.Name}.";
+        }
+
+        if (!key.Exists() && option.PropertyType.IsValueType && Nullable.GetUnderlyingType(option.PropertyType) is null)
+        {
+            return "is null. Give it a value, or leave the key out to get the default.";
+        }
+
+        return null;
     }
 
     private void RefuseDays(IConfigurationSection configured, string name)

@@ -19,13 +19,25 @@ internal static class ColumnText
     ];
 
     /// <exception cref="ArgumentException">The text is no value of the column. The message shows the form.</exception>
-    public static object Parse(RaftIndexColumn column, string text) =>
-        column.IsText ? text
-        : TryParse(column, text.Trim()) is not { } value
-            ? throw new ArgumentException($"'{text}' is no value for column {column.Name}. Type {FormOf(column)}.")
-        : IsOutOfRange(value, text)
-            ? throw new ArgumentException($"'{text}' is too large or too near zero for column {column.Name}.")
-        : value;
+    public static object Parse(RaftIndexColumn column, string text)
+    {
+        if (column.IsText)
+        {
+            return text;
+        }
+
+        if (TryParse(column, text.Trim()) is not { } value)
+        {
+            throw new ArgumentException($"'{text}' is no value for column {column.Name}. Type {FormOf(column)}.");
+        }
+
+        if (IsOutOfRange(value, text))
+        {
+            throw new ArgumentException($"'{text}' is too large or too near zero for column {column.Name}.");
+        }
+
+        return value;
+    }
 
     /// <summary>A decoded value in a form that <see cref="Parse"/> reads; null for null.</summary>
     public static string? Format(RaftIndexColumn column, object? value) =>

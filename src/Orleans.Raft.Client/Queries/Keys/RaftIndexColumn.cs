@@ -27,10 +27,18 @@ public sealed class RaftIndexColumn
     /// What the column holds: <c>text</c>, <c>integer</c>, <c>enum</c>, <c>single</c>, <c>double</c>, <c>decimal</c>,
     /// <c>boolean</c>, <c>guid</c>, <c>instant</c>, <c>date</c>, <c>time</c> or <c>duration</c>.
     /// </summary>
-    public string Type =>
-        IsText ? "text"
-        : Members.IsEmpty ? Kind.ToString().ToLowerInvariant()
-        : "enum";
+    public string Type
+    {
+        get
+        {
+            if (IsText)
+            {
+                return "text";
+            }
+
+            return Members.IsEmpty ? Kind.ToString().ToLowerInvariant() : "enum";
+        }
+    }
 
     /// <summary>Whether greater values come first.</summary>
     public bool IsDescending => Shape.IsDescending;

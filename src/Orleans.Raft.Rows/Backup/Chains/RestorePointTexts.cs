@@ -103,10 +103,15 @@ internal static class RestorePointTexts
     /// <summary>What a backup holds, with the increments that it builds on or that follow it.</summary>
     /// <param name="backup">A full backup or an increment.</param>
     /// <param name="contents">Describes the parts of a full backup. Those of an increment count only its own changes.</param>
-    public static string Holdings(RaftBackup backup, string contents) =>
-        backup.Increment is not null ? $"{Records(backup)}, as of {RestorePointTime.Show(backup.Time)}"
-        : backup.Chain is { } chain ? $"{contents}, and {Increments(chain)}"
-        : contents;
+    public static string Holdings(RaftBackup backup, string contents)
+    {
+        if (backup.Increment is not null)
+        {
+            return $"{Records(backup)}, as of {RestorePointTime.Show(backup.Time)}";
+        }
+
+        return backup.Chain is { } chain ? $"{contents}, and {Increments(chain)}" : contents;
+    }
 
     /// <summary>The increments that follow a full backup.</summary>
     public static string Increments(RaftBackupChain chain) =>

@@ -62,11 +62,25 @@ internal static partial class RestorePointTime
         );
 
     /// <summary>A duration in its two largest units.</summary>
-    public static string Show(TimeSpan span) =>
-        span.Days > 0 ? $"{span.Days} d {span.Hours} h"
-        : span.Hours > 0 ? $"{span.Hours} h {span.Minutes} min"
-        : span.Minutes > 0 ? $"{span.Minutes} min {span.Seconds} s"
-        : string.Create(CultureInfo.InvariantCulture, $"{span.TotalSeconds:0.###} s");
+    public static string Show(TimeSpan span)
+    {
+        if (span.Days > 0)
+        {
+            return $"{span.Days} d {span.Hours} h";
+        }
+
+        if (span.Hours > 0)
+        {
+            return $"{span.Hours} h {span.Minutes} min";
+        }
+
+        if (span.Minutes > 0)
+        {
+            return $"{span.Minutes} min {span.Seconds} s";
+        }
+
+        return string.Create(CultureInfo.InvariantCulture, $"{span.TotalSeconds:0.###} s");
+    }
 
     private static DateTimeOffset Before(DateTimeOffset now, Match ago)
     {

@@ -117,13 +117,17 @@ internal sealed record RestorePointChoice(RaftBackup? RestorePoint)
         // The empty backups of a replacement must not hide that those of the lost cluster can't be read.
         var reached = (choice.IsBlank ? null : chosen?.RestorePoint?.Time ?? chosen?.Begun?.Since)
             ?? DateTimeOffset.MinValue;
-        return !(lost?.Time > reached) || IsExact(chosen?.RestorePoint, query.Time) ? choice
-            : query.AcceptOlder && (choice.RestorePoint is not null || choice.Descendant is not null)
-                ? choice with
-                {
-                    Skipped = lost,
-                }
-            : throw new RaftException(RestorePointTexts.Refusal(lost, choice));
+        if (!(lost?.Time > reached) || IsExact(chosen?.RestorePoint, query.Time))
+        {
+            return choice;
+        }
+
+        if (query.AcceptOlder && (choice.RestorePoint is not null || choice.Descendant is not null))
+        {
+            return choice with { Skipped = lost };
+        }
+
+        throw new RaftException(RestorePointTexts.Refusal(lost, choice));
     }
 
     private static Lineage FindNamed(Lineage[] all, string named) =>

@@ -195,9 +195,17 @@ internal sealed class RestorePointSearch(
                     full.Problem ?? $"The backup '{name}' is missing, so its increments can't be restored."
                 )
                 : null;
-        return known is not null ? TraceOf(known) with { Lost = lost }
-            : lost is not null ? new(Cluster: null, lost.Time) { Name = name, Lost = lost }
-            : null;
+        if (known is not null)
+        {
+            return TraceOf(known) with { Lost = lost };
+        }
+
+        if (lost is not null)
+        {
+            return new(Cluster: null, lost.Time) { Name = name, Lost = lost };
+        }
+
+        return null;
     }
 
     // A manifest is written after its restore point.

@@ -51,14 +51,22 @@ internal sealed class BackupKeys
     public bool Encrypts => _writing is not null;
 
     /// <summary>What is wrong with a key; null if nothing. The text never repeats the key, nor a name that may be one.</summary>
-    public static string? FindMistake(string name, string? text) =>
-        !IsName(name)
-            ? "The name of a key has up to 31 ASCII letters, digits, dots, hyphens and underscores, such as 2027. "
-                + "It begins and ends with a letter or a digit."
-        : Parse(text) is null
-            ? $"The key '{name}' must be {KeyBytes} random bytes, in Base64 or in hexadecimal. "
-                + $"'openssl rand -base64 {KeyBytes}' makes one."
-        : null;
+    public static string? FindMistake(string name, string? text)
+    {
+        if (!IsName(name))
+        {
+            return "The name of a key has up to 31 ASCII letters, digits, dots, hyphens and underscores, such as 2027. "
+                + "It begins and ends with a letter or a digit.";
+        }
+
+        if (Parse(text) is null)
+        {
+            return $"The key '{name}' must be {KeyBytes} random bytes, in Base64 or in hexadecimal. "
+                + $"'openssl rand -base64 {KeyBytes}' makes one.";
+        }
+
+        return null;
+    }
 
     /// <summary>Whether a text can name a key. It is then too short to be a key that was put in the wrong place.</summary>
     public static bool IsName(string name) => BackupNames.IsValid(name) && name.Length < KeyBytes;
@@ -118,9 +126,12 @@ internal sealed class BackupKeys
     {
         var trimmed = (text ?? "").TrimStart('\uFEFF').Trim();
         var key = new byte[KeyBytes];
-        return trimmed.Length == 2 * KeyBytes && trimmed.All(char.IsAsciiHexDigit) ? Convert.FromHexString(trimmed)
-            : Convert.TryFromBase64String(trimmed, key, out var length) && length == KeyBytes ? key
-            : null;
+        if (trimmed.Length == 2 * KeyBytes && trimmed.All(char.IsAsciiHexDigit))
+        {
+            return Convert.FromHexString(trimmed);
+        }
+
+        return Convert.TryFromBase64String(trimmed, key, out var length) && length == KeyBytes ? key : null;
     }
 
     private static byte[] Derive(byte[] key, byte[] salt, Guid backup, string purpose) =>

@@ -156,14 +156,22 @@ internal static class BackupManifest
         }
 
         var text = root.GetProperty("backup").GetRawText();
-        return ChecksumOf(text) != root.GetProperty("sha256").GetString()
-                ? throw new JsonException("it does not match its checksum")
-            : JsonSerializer.Deserialize<RaftBackup>(text, Json) is { } backup
+        if (ChecksumOf(text) != root.GetProperty("sha256").GetString())
+        {
+            throw new JsonException("it does not match its checksum");
+        }
+
+        if (
+            JsonSerializer.Deserialize<RaftBackup>(text, Json) is { } backup
             && backup.Parts.All(static part => BackupNames.IsValid(part?.File))
             && (backup.Increment is null || BackupNames.IsValid(backup.Increment.Previous))
             && (backup.Encryption is null || BackupKeys.IsName(backup.Encryption.Key))
-                ? backup
-            : throw new JsonException("it has an invalid name of a file, a backup or a key");
+        )
+        {
+            return backup;
+        }
+
+        throw new JsonException("it has an invalid name of a file, a backup or a key");
     }
 
     public static string ChecksumOf(string text) =>

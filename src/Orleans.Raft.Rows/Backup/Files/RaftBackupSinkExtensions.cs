@@ -247,15 +247,22 @@ public static class RaftBackupSinkExtensions
             damage = exception;
         }
 
-        return await BackupManifest.ReadAsync(sink, name, BackupManifest.Incomplete, cancellationToken) is { } begun
-                ? begun with
-                {
-                    Name = name,
-                    IsScheduled = begun.IsScheduled && begun.Name == name,
-                    Problem = $"The backup '{name}' is incomplete: it is still being written, or was interrupted.",
-                }
-            : damage is null ? null
-            : throw damage;
+        if (await BackupManifest.ReadAsync(sink, name, BackupManifest.Incomplete, cancellationToken) is { } begun)
+        {
+            return begun with
+            {
+                Name = name,
+                IsScheduled = begun.IsScheduled && begun.Name == name,
+                Problem = $"The backup '{name}' is incomplete: it is still being written, or was interrupted.",
+            };
+        }
+
+        if (damage is null)
+        {
+            return null;
+        }
+
+        throw damage;
     }
 
     internal static async Task<RaftBackup> GetCompleteAsync(

@@ -165,9 +165,18 @@ internal sealed record ChainHistory(Guid Cluster, long RecoveredAt, string Famil
     }
 
     /// <summary>Why a link of this history can't follow one of another; null if it can.</summary>
-    public string? WhyNotAfter(ChainHistory earlier) =>
-        Cluster != earlier.Cluster || RecoveredAt != earlier.RecoveredAt ? "a recovery may have lost writes"
-        : Families != earlier.Families ? "the silos have other providers than before"
-        : IsEncrypted != earlier.IsEncrypted ? "encryption was turned on or off"
-        : null;
+    public string? WhyNotAfter(ChainHistory earlier)
+    {
+        if (Cluster != earlier.Cluster || RecoveredAt != earlier.RecoveredAt)
+        {
+            return "a recovery may have lost writes";
+        }
+
+        if (Families != earlier.Families)
+        {
+            return "the silos have other providers than before";
+        }
+
+        return IsEncrypted != earlier.IsEncrypted ? "encryption was turned on or off" : null;
+    }
 }

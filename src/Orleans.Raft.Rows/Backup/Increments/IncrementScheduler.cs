@@ -145,13 +145,20 @@ internal sealed class IncrementScheduler(
     {
         try
         {
-            return await sink.FindAsync(name, cancellationToken) is { Problem: null } found ? found
-                : previous.Silo == Silo.Name || Silo.Peers.IsGone(previous.Silo)
-                    ? throw new ChainEndedException($"'{name}' is not in {sink}")
-                : throw new RaftException(
-                    $"The silo {Silo.Name} does not find '{name}', which {previous.Silo} has written, in {sink}. Give all "
-                        + "silos the same place for backups."
-                );
+            if (await sink.FindAsync(name, cancellationToken) is { Problem: null } found)
+            {
+                return found;
+            }
+
+            if (previous.Silo == Silo.Name || Silo.Peers.IsGone(previous.Silo))
+            {
+                throw new ChainEndedException($"'{name}' is not in {sink}");
+            }
+
+            throw new RaftException(
+                $"The silo {Silo.Name} does not find '{name}', which {previous.Silo} has written, in {sink}. Give all "
+                    + "silos the same place for backups."
+            );
         }
         catch (InvalidDataException)
         {

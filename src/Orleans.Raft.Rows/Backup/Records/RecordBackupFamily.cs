@@ -190,8 +190,18 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
         }
     }
 
-    private IAsyncEnumerable<BarrierViewPage> PagesOf(BarrierView group, CancellationToken cancellationToken) =>
-        group.IsElsewhere ? AsyncEnumerable.Repeat(new BarrierViewPage([], 0, IsLast: true), 1)
-        : group.Since is { } since ? ReadChangesAsync(group, since, cancellationToken)
-        : ReadAsync(group, cancellationToken);
+    private IAsyncEnumerable<BarrierViewPage> PagesOf(BarrierView group, CancellationToken cancellationToken)
+    {
+        if (group.IsElsewhere)
+        {
+            return AsyncEnumerable.Repeat(new BarrierViewPage([], 0, IsLast: true), 1);
+        }
+
+        if (group.Since is { } since)
+        {
+            return ReadChangesAsync(group, since, cancellationToken);
+        }
+
+        return ReadAsync(group, cancellationToken);
+    }
 }

@@ -91,9 +91,17 @@ internal sealed class ObjectDownload : ForwardStream
                 { } rest when rest.Bytes != Length - _position => throw NotTheRest(rest),
                 var rest => rest,
             };
-            return open is null ? null
-                : await open.Body.ReadAsync(buffer, cancellationToken).ConfigureAwait(false) is > 0 and var read ? read
-                : throw new IOException($"the answer ended after {_position} of {Length} bytes");
+            if (open is null)
+            {
+                return null;
+            }
+
+            if (await open.Body.ReadAsync(buffer, cancellationToken).ConfigureAwait(false) is > 0 and var read)
+            {
+                return read;
+            }
+
+            throw new IOException($"the answer ended after {_position} of {Length} bytes");
         }
         catch (Exception)
         {

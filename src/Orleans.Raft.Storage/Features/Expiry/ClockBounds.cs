@@ -29,8 +29,13 @@ internal readonly record struct ClockBounds(DateTimeOffset Earliest, DateTimeOff
     public ClockBounds After(TimeSpan span) => new(Add(Earliest, span), Add(Latest, span));
 
     /// <summary>How far a time is outside the bounds; negative if it is before them.</summary>
-    public TimeSpan ErrorOf(DateTimeOffset time) =>
-        time < Earliest ? time - Earliest
-        : time > Latest ? time - Latest
-        : TimeSpan.Zero;
+    public TimeSpan ErrorOf(DateTimeOffset time)
+    {
+        if (time < Earliest)
+        {
+            return time - Earliest;
+        }
+
+        return time > Latest ? time - Latest : TimeSpan.Zero;
+    }
 }

@@ -62,13 +62,23 @@ internal sealed class PurgeHolds(GroupRouter router, TimeProvider time)
     private ValueTask<StateLocation> LocateAsync(CancellationToken cancellationToken) =>
         router.LocateAsync(FamilyMetadata.Imports.GrainId, FamilyMetadata.Imports.StateName, cancellationToken);
 
-    private PurgeHold[] HoldsIn(GrainRecord? found) =>
-        found is not { Exists: true } record ? []
-        : record.Open(out var plain) is { } damage
-            ? throw new RaftException($"The list of incomplete imports, version {record.Version}: {damage}.")
-        : Array.FindAll(JsonSerializer.Deserialize<PurgeHold[]>(plain.Bytes.Span, JsonSerializerOptions.Web)!, one =>
-            time.GetUtcNow() - one.Since < Lifetime
+    private PurgeHold[] HoldsIn(GrainRecord? found)
+    {
+        if (found is not { Exists: true } record)
+        {
+            return [];
+        }
+
+        if (record.Open(out var plain) is { } damage)
+        {
+            throw new RaftException($"The list of incomplete imports, version {record.Version}: {damage}.");
+        }
+
+        return Array.FindAll(
+            JsonSerializer.Deserialize<PurgeHold[]>(plain.Bytes.Span, JsonSerializerOptions.Web)!,
+            one => time.GetUtcNow() - one.Since < Lifetime
         );
+    }
 
     private async Task ChangeAsync(Func<PurgeHold[], PurgeHold[]> change, CancellationToken cancellationToken)
     {

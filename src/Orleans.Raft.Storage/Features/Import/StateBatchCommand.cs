@@ -80,11 +80,20 @@ internal sealed class StateBatchCommand(WriteDecider writes) : IMessageHandler
     }
 
     // A batch whose answer was lost is sent again, and finds its own records.
-    private static BatchResult Found(in GrainAnswer answer, in GrainCommand write) =>
-        answer is not { Result: GrainResult.Written or GrainResult.Conflict, Record: { } stored } ? BatchResult.Refused
-        : stored.Operation == write.Operation ? BatchResult.Stored
-        : stored.Exists ? BatchResult.Exists
-        : BatchResult.Cleared;
+    private static BatchResult Found(in GrainAnswer answer, in GrainCommand write)
+    {
+        if (answer is not { Result: GrainResult.Written or GrainResult.Conflict, Record: { } stored })
+        {
+            return BatchResult.Refused;
+        }
+
+        if (stored.Operation == write.Operation)
+        {
+            return BatchResult.Stored;
+        }
+
+        return stored.Exists ? BatchResult.Exists : BatchResult.Cleared;
+    }
 
     // By the checksum, because only some replicas may have a payload that is in a backing storage.
     private static bool Has(in GrainAnswer answer, in GrainCommand write) =>

@@ -52,10 +52,15 @@ internal static class OwnAddress
     public static bool IsOfThisMachine(IPAddress address) =>
         WithSocket(address, socket => socket.Bind(new IPEndPoint(address, 0))) is not null;
 
-    private static IPAddress? Parse(string host) =>
-        "localhost".Equals(host, StringComparison.OrdinalIgnoreCase) ? IPAddress.Loopback
-        : IPAddress.TryParse(host, out var address) && !address.Equals(AllLike(address)) ? address
-        : null;
+    private static IPAddress? Parse(string host)
+    {
+        if ("localhost".Equals(host, StringComparison.OrdinalIgnoreCase))
+        {
+            return IPAddress.Loopback;
+        }
+
+        return IPAddress.TryParse(host, out var address) && !address.Equals(AllLike(address)) ? address : null;
+    }
 
     // Connecting a datagram socket only chooses a route, and sends nothing.
     private static IPAddress? SourceOfRouteTo(IPAddress voter) =>

@@ -184,12 +184,28 @@ internal sealed partial class Participant<T>(
 
     private bool IsStopped => _phase is ParticipantPhase.Stopped;
 
-    private string Obstacle =>
-        _failure is not null ? $"Its last write or read has failed: {_failure.Message}"
-        : IsLeaving?.Invoke() is true ? "Its grain is being deactivated."
-        : _queue is [{ IsManagedHere: false } head, ..]
-            ? $"It waits for the outcome of transaction {head.Id} from {head.Manager.Reference?.GrainId}."
-        : "Other transactions keep it locked. Make them shorter, or let fewer of them use this state.";
+    private string Obstacle
+    {
+        get
+        {
+            if (_failure is not null)
+            {
+                return $"Its last write or read has failed: {_failure.Message}";
+            }
+
+            if (IsLeaving?.Invoke() is true)
+            {
+                return "Its grain is being deactivated.";
+            }
+
+            if (_queue is [{ IsManagedHere: false } head, ..])
+            {
+                return $"It waits for the outcome of transaction {head.Id} from {head.Manager.Reference?.GrainId}.";
+            }
+
+            return "Other transactions keep it locked. Make them shorter, or let fewer of them use this state.";
+        }
+    }
 
     private async Task<TResult> AccessAsync<TResult>(
         TransactionInfo info,

@@ -64,10 +64,19 @@ internal sealed class RaftPlacementDirector(
 
         var router = _routers.GetOrAdd(placement.ProviderName, RouterOf);
         var location = await router.LocateAsync(grain, placement.StateName, CancellationToken.None);
-        return raft.PlaceGrain(location.Group.Id) is { } spread ? raft.Peers.FindActive(spread)
-            : raft.TryFind(location.Group.Id, out var runtime)
+        if (raft.PlaceGrain(location.Group.Id) is { } spread)
+        {
+            return raft.Peers.FindActive(spread);
+        }
+
+        if (
+            raft.TryFind(location.Group.Id, out var runtime)
             && runtime.Descriptor.SiloOf(runtime.Client.Leader) is { } silo
-                ? raft.Peers.FindActive(silo)
-            : null;
+        )
+        {
+            return raft.Peers.FindActive(silo);
+        }
+
+        return null;
     }
 }

@@ -122,13 +122,28 @@ internal static class DeclaredStates
     /// <summary>
     /// The class in which Orleans stores a state; null if it has none, or if the grain's class does not show it.
     /// </summary>
-    public static StateWrapper? WrapperOf(Type? grainClass, string stateName, string provider) =>
-        grainClass is null ? null
-        : Find(grainClass, stateName, provider) is { IsTransactional: true } shown ? new(shown.Type.Name, null)
-        : KindOf(grainClass, stateName, provider) is StateKind.EventSourced
-        && JournaledBaseOf(grainClass) is { GenericTypeArguments: [var view, var entry] }
-            ? new(view.Name, entry.Name)
-        : null;
+    public static StateWrapper? WrapperOf(Type? grainClass, string stateName, string provider)
+    {
+        if (grainClass is null)
+        {
+            return null;
+        }
+
+        if (Find(grainClass, stateName, provider) is { IsTransactional: true } shown)
+        {
+            return new(shown.Type.Name, null);
+        }
+
+        if (
+            KindOf(grainClass, stateName, provider) is StateKind.EventSourced
+            && JournaledBaseOf(grainClass) is { GenericTypeArguments: [var view, var entry] }
+        )
+        {
+            return new(view.Name, entry.Name);
+        }
+
+        return null;
+    }
 
     /// <summary>
     /// The class that the provider gets for a transactional or event-sourced state; null for any other.

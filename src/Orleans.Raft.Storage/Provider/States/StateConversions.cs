@@ -18,10 +18,15 @@ internal sealed class StateConversions(IReadOnlyList<StateConversion> declared)
     /// <summary>
     /// The class that a provider gets for an earlier version; null if no conversion leads from there.
     /// </summary>
-    public Type? ClassOf(Type stored, int version) =>
-        version == StateVersions.Of(stored) ? stored
-        : StepTo(stored) is { } step ? ClassOf(Earlier(stored, step), version)
-        : null;
+    public Type? ClassOf(Type stored, int version)
+    {
+        if (version == StateVersions.Of(stored))
+        {
+            return stored;
+        }
+
+        return StepTo(stored) is { } step ? ClassOf(Earlier(stored, step), version) : null;
+    }
 
     /// <summary>The versions that can be read as a class, its own first.</summary>
     public IEnumerable<int> VersionsOf(Type stored) =>

@@ -41,11 +41,22 @@ internal sealed record StateSerializer(SerializerId SerializerId, IGrainStorageS
     /// <summary>
     /// Serializes a state. The default serializer would give the same bytes, but in an array that it keeps doubling.
     /// </summary>
-    public BinaryData Serialize<T>(T? input) =>
-        StateVersions.Of<T>() != Version
-            ? new(TypedSerializer.For(ClassOf<T>(), Serializer).Write(Conversions.Down(input, Version, typeof(T))))
-        : Binary is { } binary ? new BinaryData(binary.SerializeToArray(input))
-        : Serializer.Serialize(input);
+    public BinaryData Serialize<T>(T? input)
+    {
+        if (StateVersions.Of<T>() != Version)
+        {
+            return new(
+                TypedSerializer.For(ClassOf<T>(), Serializer).Write(Conversions.Down(input, Version, typeof(T)))
+            );
+        }
+
+        if (Binary is { } binary)
+        {
+            return new BinaryData(binary.SerializeToArray(input));
+        }
+
+        return Serializer.Serialize(input);
+    }
 
     /// <inheritdoc/>
     public T? Deserialize<T>(BinaryData input) =>

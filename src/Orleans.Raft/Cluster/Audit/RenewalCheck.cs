@@ -46,9 +46,12 @@ internal sealed class RenewalCheck(RaftSiloSettings settings, IClusterMembers me
             .ToArray();
         if (needing.Length == 0)
         {
-            return picture.Settings.Mode is not AutopilotMode.On ? NotOn
-                : groups.All(group => group.IsSafeWithout(silo, IsScrubbed)) ? null
-                : Scrubbing;
+            if (picture.Settings.Mode is not AutopilotMode.On)
+            {
+                return NotOn;
+            }
+
+            return groups.All(group => group.IsSafeWithout(silo, IsScrubbed)) ? null : Scrubbing;
         }
 
         return new(

@@ -74,11 +74,17 @@ internal static class CatalogDrops
         var silent = HoldersOf(catalog, family)
             .Where(silo => answers.GetValueOrDefault(silo) is not { IsRecorded: true })
             .Union(answers.Where(static one => one.Value is null).Select(static one => one.Key));
-        return users.Order(StringComparer.Ordinal).ToArray() is [_, ..] registering
-                ? $"{family.Name} is still registered on {MessageText.List(registering)}. First deploy a release without it"
-            : silent.Order(StringComparer.Ordinal).ToArray() is [_, ..] unknown
-                ? $"It is unknown whether {family.Name} is registered on {MessageText.List(unknown)}. Start the silos that "
-                    + "are down, or remove them"
-            : null;
+        if (users.Order(StringComparer.Ordinal).ToArray() is [_, ..] registering)
+        {
+            return $"{family.Name} is still registered on {MessageText.List(registering)}. First deploy a release without it";
+        }
+
+        if (silent.Order(StringComparer.Ordinal).ToArray() is [_, ..] unknown)
+        {
+            return $"It is unknown whether {family.Name} is registered on {MessageText.List(unknown)}. Start the silos that "
+                + "are down, or remove them";
+        }
+
+        return null;
     }
 }

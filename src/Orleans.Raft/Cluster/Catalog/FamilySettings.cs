@@ -32,10 +32,15 @@ internal sealed record FamilySettings(
     public const int GroupsWithoutSplits = 16;
 
     /// <summary>The number of groups with which the family begins.</summary>
-    public int FirstGroups(int holders) =>
-        Groups != AutomaticGroups ? Groups
-        : Splitting is { Refusal: null } ? Math.Clamp(holders, 1, SlotMap.Count)
-        : GroupsWithoutSplits;
+    public int FirstGroups(int holders)
+    {
+        if (Groups != AutomaticGroups)
+        {
+            return Groups;
+        }
+
+        return Splitting is { Refusal: null } ? Math.Clamp(holders, 1, SlotMap.Count) : GroupsWithoutSplits;
+    }
 
     /// <summary>Name of the family that holds reminders.</summary>
     public const string Reminders = "orleans-reminders";

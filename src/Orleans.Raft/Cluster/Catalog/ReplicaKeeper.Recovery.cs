@@ -34,10 +34,17 @@ internal sealed partial class ReplicaKeeper
         }
 
         await deadline.UntilAsync(() => !UsesDropped(), settings.TickInterval, cancellationToken);
-        return !_outlived.IsEmpty ? $"Raft on {settings.Silo}: {progress.Failure}."
-            : UsesDropped()
-                ? $"Raft on {settings.Silo}: could not delete its copy of dropped groups in time. Start it again."
-            : null;
+        if (!_outlived.IsEmpty)
+        {
+            return $"Raft on {settings.Silo}: {progress.Failure}.";
+        }
+
+        if (UsesDropped())
+        {
+            return $"Raft on {settings.Silo}: could not delete its copy of dropped groups in time. Start it again.";
+        }
+
+        return null;
     }
 
     private bool IsRemovedByRecovery(Replica replica) =>

@@ -226,12 +226,23 @@ internal static class Diagnosis
         }
     }
 
-    private static Finding OfNonHolder(string silo, ReplicaFindings copies) =>
-        copies.HasNoHolder
-            ? Finding.Degraded($"The silo {silo} has replicas, and no silo is a holder.", Remedies.NoHolder())
-        : copies.Draining.Contains(silo)
-            ? Finding.Degraded($"The silo {silo} is being drained, and still has replicas.", Remedies.Draining(silo))
-        : Finding.Degraded($"The silo {silo} has replicas and is not a holder.", Remedies.NotHolder(silo));
+    private static Finding OfNonHolder(string silo, ReplicaFindings copies)
+    {
+        if (copies.HasNoHolder)
+        {
+            return Finding.Degraded($"The silo {silo} has replicas, and no silo is a holder.", Remedies.NoHolder());
+        }
+
+        if (copies.Draining.Contains(silo))
+        {
+            return Finding.Degraded(
+                $"The silo {silo} is being drained, and still has replicas.",
+                Remedies.Draining(silo)
+            );
+        }
+
+        return Finding.Degraded($"The silo {silo} has replicas and is not a holder.", Remedies.NotHolder(silo));
+    }
 
     private static Finding? OfSilo(SiloHealthInput silo, HealthInput input)
     {

@@ -95,12 +95,25 @@ internal static class Outages
     public static Remedy? OfUnreached(ReplicaFindings findings, VoterSurvey? voters)
     {
         var isLacking = voters is { HasMajority: false } || findings.IsCatalogStopped;
-        return !isLacking ? null
-            : Find(static one => one.MayRun) is { } silent ? Remedies.Unanswered(silent)
-            : voters is { HasMajority: false }
+        if (!isLacking)
+        {
+            return null;
+        }
+
+        if (Find(static one => one.MayRun) is { } silent)
+        {
+            return Remedies.Unanswered(silent);
+        }
+
+        if (
+            voters is { HasMajority: false }
             && Find(one => !one.IsRunning && findings.Answering.Any(silo => IsSame(silo, one.Name))) is { } cut
-                ? Remedies.VotersUnreachable(cut)
-            : null;
+        )
+        {
+            return Remedies.VotersUnreachable(cut);
+        }
+
+        return null;
 
         string? Find(Func<SurveyedSilo, bool> isMeant) =>
             voters?.Voters.Where(isMeant).Select(static one => one.Name).ToArray() is [_, ..] names

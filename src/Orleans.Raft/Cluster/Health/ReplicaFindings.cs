@@ -175,11 +175,20 @@ internal sealed record ReplicaFindings(
         report is { Fault.Length: 0, HeldUp.Length: 0 } && report.Voters.Contains(report.Replica);
 
     /// <summary>Why no replica of a silo can write; null if they can, or if that is unknown.</summary>
-    public static string? WhyNotWriting(SiloFacts? facts) =>
-        facts is { LacksFiles: true } ? $"can't be used, since {WireTexts.NoFiles}"
-        : facts is { IsShort: true } ? "is full"
-        : facts is { IsHanging: true } ? "hangs"
-        : null;
+    public static string? WhyNotWriting(SiloFacts? facts)
+    {
+        if (facts is { LacksFiles: true })
+        {
+            return $"can't be used, since {WireTexts.NoFiles}";
+        }
+
+        if (facts is { IsShort: true })
+        {
+            return "is full";
+        }
+
+        return facts is { IsHanging: true } ? "hangs" : null;
+    }
 
     private static bool IsWorking((string Silo, ReplicaReport? Report) copy, Dictionary<string, PeerAnswer> answers) =>
         Works(copy.Report) && WhyNotWriting(answers[copy.Silo].Report?.Facts) is null;
@@ -371,17 +380,35 @@ internal sealed record ReplicaFindings(
                 .Order(RaftGroupId.Order),
         ];
 
-    private static string Explain(string group, PeerAnswer answer, ReplicaReport? report) =>
-        answer.Report is null ? $"is unavailable: {answer.Failure}"
-        : WhyNotWriting(answer.Report.Facts) is { } disk ? $"can't write, because its disk {disk}"
-        : answer.Report.Stall.Length > 0 && report?.Fault is "" or WireTexts.Hangs ? answer.Report.Stall
-        : report is null ? $"does not run its replica of {group}"
-        : $"has a replica of {group} that is not working: "
+    private static string Explain(string group, PeerAnswer answer, ReplicaReport? report)
+    {
+        if (answer.Report is null)
+        {
+            return $"is unavailable: {answer.Failure}";
+        }
+
+        if (WhyNotWriting(answer.Report.Facts) is { } disk)
+        {
+            return $"can't write, because its disk {disk}";
+        }
+
+        if (answer.Report.Stall.Length > 0 && report?.Fault is "" or WireTexts.Hangs)
+        {
+            return answer.Report.Stall;
+        }
+
+        if (report is null)
+        {
+            return $"does not run its replica of {group}";
+        }
+
+        return $"has a replica of {group} that is not working: "
             + (
                 report.Fault.Length > 0 ? report.Fault
                 : report.HeldUp.Length > 0 ? report.HeldUp
                 : "has no vote yet"
             ).Split('\n')[0];
+    }
 
     // A silo that was lost with release 0.1.0 has no holder setting. If its name may make it a holder, it is not reported.
     private static ImmutableArray<string> FindNonHolders(Catalog catalog, GroupPlacement[] placements)

@@ -211,29 +211,46 @@ internal sealed class Bootstrapper
 
     private string FirstOf(IEnumerable<string> others) => others.Append(_silo).Min(StringComparer.Ordinal)!;
 
-    private BootstrapOutcome? FindRenewal(SiloAnswer[] answers) =>
-        IsRenewing
-            ? BootstrapOutcome.Wait(
+    private BootstrapOutcome? FindRenewal(SiloAnswer[] answers)
+    {
+        if (IsRenewing)
+        {
+            return BootstrapOutcome.Wait(
                 "it has emptied its damaged directory, and no silo of its cluster answers. Start one of them. If all "
                     + $"are lost, stop this silo and delete the file 'renewing' in {_directory}"
-            )
-        : Array.Find(answers, static found => found.Answer is { IsRenewing: true }) is { } renewed
-            ? BootstrapOutcome.Wait(
+            );
+        }
+
+        if (Array.Find(answers, static found => found.Answer is { IsRenewing: true }) is { } renewed)
+        {
+            return BootstrapOutcome.Wait(
                 $"{renewed.Silo} has emptied its damaged directory, so a cluster exists, and none of its other silos "
                     + "answers. Start one of them"
-            )
-        : null;
+            );
+        }
+
+        return null;
+    }
 
     // Two silos could each found a cluster, with disjoint lists or with the same name. Membership rows are written one
     // after the other, and each writer has read all earlier rows, so the later silo sees the earlier one.
-    private BootstrapOutcome? FindObstacle(IReadOnlyCollection<string>? others) =>
-        others is null ? BootstrapOutcome.Wait("this silo is not in membership yet")
-        : _members.Duplicate is { } other
-            ? BootstrapOutcome.Wait(
+    private BootstrapOutcome? FindObstacle(IReadOnlyCollection<string>? others)
+    {
+        if (others is null)
+        {
+            return BootstrapOutcome.Wait("this silo is not in membership yet");
+        }
+
+        if (_members.Duplicate is { } other)
+        {
+            return BootstrapOutcome.Wait(
                 $"another silo is called {_silo} and lives at {other}. Stop one of the two, or give it another name "
                     + $"(SiloOptions.SiloName)"
-            )
-        : null;
+            );
+        }
+
+        return null;
+    }
 
     // Asks all silos that may know a genesis: the initial silos, and the silos in membership.
     private async Task<SiloAnswer[]> AskAllAsync(ImmutableArray<string> initial, IReadOnlyCollection<string>? others)

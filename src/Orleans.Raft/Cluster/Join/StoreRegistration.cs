@@ -269,19 +269,32 @@ internal sealed partial class StoreRegistration(
             : null;
     }
 
-    private string? FindReasonToWait(SiloBinding? binding) =>
-        binding is not null && members.WhyDuplicateUnknown is { } reason
-            ? $"{reason}; only if they are gone for good, {settings.LastResort}"
-        : members.Duplicate is { } other
-            ? $"another silo is called {settings.Silo} and lives at {other}. A name has one store: stop one of the two, "
-                + $"or give this one another name (SiloOptions.SiloName)"
-        : binding is not null
-        && progress.Renewal is null
-        && settings.Time.GetElapsedTime(_startedAt) < settings.ReplacementDelay
-            ? $"its store is not the one that the cluster knows ({binding.Store:N}): the directory is new. Its lost "
+    private string? FindReasonToWait(SiloBinding? binding)
+    {
+        if (binding is not null && members.WhyDuplicateUnknown is { } reason)
+        {
+            return $"{reason}; only if they are gone for good, {settings.LastResort}";
+        }
+
+        if (members.Duplicate is { } other)
+        {
+            return $"another silo is called {settings.Silo} and lives at {other}. A name has one store: stop one of the two, "
+                + $"or give this one another name (SiloOptions.SiloName)";
+        }
+
+        if (
+            binding is not null
+            && progress.Renewal is null
+            && settings.Time.GetElapsedTime(_startedAt) < settings.ReplacementDelay
+        )
+        {
+            return $"its store is not the one that the cluster knows ({binding.Store:N}): the directory is new. Its lost "
                 + $"replicas are replaced when it has run for {settings.ReplacementDelay} "
-                + $"(RaftOptions.ReplacementDelay)"
-        : null;
+                + $"(RaftOptions.ReplacementDelay)";
+        }
+
+        return null;
+    }
 
     // A misspelled silo would count as new and be ready without replicas, so a rolling restart would stop the next
     // silo.
@@ -350,9 +363,12 @@ internal sealed partial class StoreRegistration(
             return holder.Store == store.Identity.StoreId ? null : "has an empty directory";
         }
 
-        return await peers.AskBootstrapAsync(holder.Silo) is not { } answer ? "does not answer"
-            : answer.Store.ToIdentity() == holder.Store ? null
-            : "has another directory than it had";
+        if (await peers.AskBootstrapAsync(holder.Silo) is not { } answer)
+        {
+            return "does not answer";
+        }
+
+        return answer.Store.ToIdentity() == holder.Store ? null : "has another directory than it had";
     }
 
     private void Wait(string reason)

@@ -66,16 +66,31 @@ internal sealed partial class LoadMonitor(
     public bool IsAnyInDebt { get; private set; }
 
     /// <summary>A silo's debt; null if it does not answer. A silo without a channel counts as free of debt.</summary>
-    public int? DebtOf(string silo) =>
-        silo == settings.Silo ? Own.Debt
-        : channels.Find(silo) is { } channel ? channel.PeerLoad?.Debt
-        : 0;
+    public int? DebtOf(string silo)
+    {
+        if (silo == settings.Silo)
+        {
+            return Own.Debt;
+        }
+
+        return channels.Find(silo) is { } channel ? channel.PeerLoad?.Debt : 0;
+    }
 
     /// <inheritdoc cref="Admission.SilenceOf"/>
-    public TimeSpan SilenceOf(string silo) =>
-        silo == settings.Silo ? TimeSpan.Zero
-        : channels.Find(silo) is { } channel ? (settings.Clock.Now - channel.SilentSince).GetValueOrDefault()
-        : TimeSpan.MaxValue;
+    public TimeSpan SilenceOf(string silo)
+    {
+        if (silo == settings.Silo)
+        {
+            return TimeSpan.Zero;
+        }
+
+        if (channels.Find(silo) is { } channel)
+        {
+            return (settings.Clock.Now - channel.SilentSince).GetValueOrDefault();
+        }
+
+        return TimeSpan.MaxValue;
+    }
 
     /// <summary>Measures, and hands leadership over if the state store stalls. Called with each tick.</summary>
     public void Watch(LogStoreStatus status, bool isCrowded)

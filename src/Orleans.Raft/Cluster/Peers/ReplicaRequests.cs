@@ -129,10 +129,17 @@ internal sealed class ReplicaRequests(
         }
 
         var result = await replica.TransferAsync(to);
-        return result.IsAccepted ? new GroupOutcome { Reason = result.ToString() }
-            : result.Reason is RefusalReason.Learner or RefusalReason.UnknownPeer
-                ? new GroupOutcome { Result = GroupOutcome.Types.Result.NoVoter, Reason = result.ToString() }
-            : Refused(result.ToString());
+        if (result.IsAccepted)
+        {
+            return new GroupOutcome { Reason = result.ToString() };
+        }
+
+        if (result.Reason is RefusalReason.Learner or RefusalReason.UnknownPeer)
+        {
+            return new GroupOutcome { Result = GroupOutcome.Types.Result.NoVoter, Reason = result.ToString() };
+        }
+
+        return Refused(result.ToString());
     }
 
     private async Task<GroupOutcome> ProposeChecksumAsync(ChecksumEntryRequest entry)

@@ -36,10 +36,23 @@ internal sealed partial class ClusterRequests(
     private volatile MissingCopies? _missing;
 
     /// <summary>The groups that have too few replicas in the catalog that this silo knows; null if it knows none.</summary>
-    public MissingCopies? Missing =>
-        catalogs.Current is not { } catalog ? null
-        : _missing is { } known && ReferenceEquals(known.Catalog, catalog) ? known
-        : _missing = new(catalog, FactorOf);
+    public MissingCopies? Missing
+    {
+        get
+        {
+            if (catalogs.Current is not { } catalog)
+            {
+                return null;
+            }
+
+            if (_missing is { } known && ReferenceEquals(known.Catalog, catalog))
+            {
+                return known;
+            }
+
+            return _missing = new(catalog, FactorOf);
+        }
+    }
 
     /// <summary>How many replicas a family's groups should have, as this silo is configured.</summary>
     public int FactorOf(string family) => settings.Families.GetValueOrDefault(family)?.ReplicationFactor ?? 0;

@@ -42,13 +42,30 @@ internal static class Holders
     /// <param name="settings">The silo.</param>
     /// <param name="known">Its catalog; null if it has none yet.</param>
     /// <param name="hasReplicas">Whether that catalog gives it a replica.</param>
-    public static HolderSetting SettingOf(RaftSiloSettings settings, Catalog? known, bool hasReplicas) =>
-        settings.Placement().HoldsReplicas is { } holds ? (holds ? HolderSetting.Holds : HolderSetting.Declines)
-        : IsNamedVoter(settings, settings.Silo) ? HolderSetting.Holds
-        : !settings.HasConfiguredDirectory ? HolderSetting.None
-        : known is null ? HolderSetting.Unknown
-        : hasReplicas && WasHolderByName(known, settings.Silo) ? HolderSetting.Holds
-        : HolderSetting.None;
+    public static HolderSetting SettingOf(RaftSiloSettings settings, Catalog? known, bool hasReplicas)
+    {
+        if (settings.Placement().HoldsReplicas is { } holds)
+        {
+            return (holds ? HolderSetting.Holds : HolderSetting.Declines);
+        }
+
+        if (IsNamedVoter(settings, settings.Silo))
+        {
+            return HolderSetting.Holds;
+        }
+
+        if (!settings.HasConfiguredDirectory)
+        {
+            return HolderSetting.None;
+        }
+
+        if (known is null)
+        {
+            return HolderSetting.Unknown;
+        }
+
+        return hasReplicas && WasHolderByName(known, settings.Silo) ? HolderSetting.Holds : HolderSetting.None;
+    }
 
     /// <summary>Whether the voters of the membership table are the initial silos, and a silo is one of them.</summary>
     public static bool IsNamedVoter(RaftSiloSettings settings, string silo) =>

@@ -356,9 +356,17 @@ internal static partial class ClusterPlanner
         }
 
         var family = catalog.Families.First(family => family.Name == group.Name);
-        return catalog.TargetOf(family.Name) is { } target ? target.Factor
-            : family.ReplicationFactor < family.Silos.Length ? family.ReplicationFactor
-            : Math.Max(family.ReplicationFactor, configured(family.Name));
+        if (catalog.TargetOf(family.Name) is { } target)
+        {
+            return target.Factor;
+        }
+
+        if (family.ReplicationFactor < family.Silos.Length)
+        {
+            return family.ReplicationFactor;
+        }
+
+        return Math.Max(family.ReplicationFactor, configured(family.Name));
     }
 
     private static Exception StillLeaving(GroupPlacement placement, string silo, IGroupErrors errors) =>

@@ -39,11 +39,28 @@ internal sealed record SiloObservation(SiloReport? Report, bool IsGone)
     public bool IsDown => Condition is SiloCondition.Silent or SiloCondition.Failed;
 
     /// <summary>How it was found.</summary>
-    public SiloCondition Condition =>
-        Report is null ? SiloCondition.Silent
-        : Failure.Length > 0 ? SiloCondition.Failed
-        : Report is { Waits.Length: 0, Facts.IsInService: true } ? SiloCondition.Running
-        : SiloCondition.Passing;
+    public SiloCondition Condition
+    {
+        get
+        {
+            if (Report is null)
+            {
+                return SiloCondition.Silent;
+            }
+
+            if (Failure.Length > 0)
+            {
+                return SiloCondition.Failed;
+            }
+
+            if (Report is { Waits.Length: 0, Facts.IsInService: true })
+            {
+                return SiloCondition.Running;
+            }
+
+            return SiloCondition.Passing;
+        }
+    }
 }
 
 /// <summary>One round of requests to the silos.</summary>

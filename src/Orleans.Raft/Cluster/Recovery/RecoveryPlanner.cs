@@ -159,29 +159,52 @@ internal static class RecoveryPlanner
     }
 
     // A replica that does not run may have the only data that is left, and a recovery would delete it.
-    private static string? WhyNoSurvivor(SurvivingCopy? best, string[] idle) =>
-        best is { Last.Index: > 0 } ? null
-        : idle.Length > 0
-            ? $"no running replica has data, and the one on {idle[0]} does not run. Restart that silo. If that does not help, "
-                + "orleans-raft recover can use its directory; to give the data up, empty the directory"
-        : best is null
-            ? "none of its replicas runs. To continue without its data, start one of its silos with an empty directory"
-        : null;
+    private static string? WhyNoSurvivor(SurvivingCopy? best, string[] idle)
+    {
+        if (best is { Last.Index: > 0 })
+        {
+            return null;
+        }
+
+        if (idle.Length > 0)
+        {
+            return $"no running replica has data, and the one on {idle[0]} does not run. Restart that silo. If that does not help, "
+                + "orleans-raft recover can use its directory; to give the data up, empty the directory";
+        }
+
+        if (best is null)
+        {
+            return "none of its replicas runs. To continue without its data, start one of its silos with an empty directory";
+        }
+
+        return null;
+    }
 
     // A replica that may come back in a moment may be the best one, so no other is chosen in its place.
     private static string? FindObstacle(
         GroupPlacement placement,
         (PlacedReplica Placed, ReplicaReport Report)[] found,
         Func<string, bool> isSilent
-    ) =>
-        placement.Replicas.FirstOrDefault(placed => isSilent(placed.Silo)) is { } silent
-            ? $"{silent.Silo} is in membership and does not answer. Wait until it answers or is declared dead"
-        : found.FirstOrDefault(static copy => copy.Report.IsPaused).Placed is { } paused
-            ? $"its replica on {paused.Silo} is being restarted or hangs. Ask again, and restart that silo if it lasts"
-        : found.Any(static copy => copy.Report.StoppedEntry > 0)
-            ? "its state machine threw on a command, which a recovery does not cure. See "
-                + "'orleans-raft group skip --help' or SkipCommandAsync"
-        : null;
+    )
+    {
+        if (placement.Replicas.FirstOrDefault(placed => isSilent(placed.Silo)) is { } silent)
+        {
+            return $"{silent.Silo} is in membership and does not answer. Wait until it answers or is declared dead";
+        }
+
+        if (found.FirstOrDefault(static copy => copy.Report.IsPaused).Placed is { } paused)
+        {
+            return $"its replica on {paused.Silo} is being restarted or hangs. Ask again, and restart that silo if it lasts";
+        }
+
+        if (found.Any(static copy => copy.Report.StoppedEntry > 0))
+        {
+            return "its state machine threw on a command, which a recovery does not cure. See "
+                + "'orleans-raft group skip --help' or SkipCommandAsync";
+        }
+
+        return null;
+    }
 
     // A leader in quarantine serves no request, and may be the only replica that can be elected.
     private static bool Serves(ReplicaReport[] running)

@@ -29,10 +29,18 @@ internal sealed record SurvivingGroup(
     public bool IsDamaged { get; init; }
 
     /// <summary>Why the replica is no full copy; null if it is one.</summary>
-    public string? Lack =>
-        !IsVoter ? "it has no vote, so it was still being brought up from the others, or has left"
-        : LacksPayloads ? "its backing storage lacks payloads"
-        : null;
+    public string? Lack
+    {
+        get
+        {
+            if (!IsVoter)
+            {
+                return "it has no vote, so it was still being brought up from the others, or has left";
+            }
+
+            return LacksPayloads ? "its backing storage lacks payloads" : null;
+        }
+    }
 
     /// <summary>
     /// Whether the replica votes, by its saved state or by a change in its log. Its promotion follows in the log all

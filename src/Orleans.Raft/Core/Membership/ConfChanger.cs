@@ -76,10 +76,20 @@ internal sealed class ConfChanger
 
     // An empty change leaves a joint configuration. Several operations, or a joint transition, enter one. Any other
     // change is a single step (thesis §4.3).
-    private string? Work(ConfChangeV2 change) =>
-        change.LeavesJoint ? LeaveJoint()
-        : change.EntersJoint ? EnterJoint(change.Transition is not ConfChangeTransition.JointExplicit, change.Changes)
-        : Simple(change.Changes);
+    private string? Work(ConfChangeV2 change)
+    {
+        if (change.LeavesJoint)
+        {
+            return LeaveJoint();
+        }
+
+        if (change.EntersJoint)
+        {
+            return EnterJoint(change.Transition is not ConfChangeTransition.JointExplicit, change.Changes);
+        }
+
+        return Simple(change.Changes);
+    }
 
     // The old configuration becomes the outgoing half, whole; the changes are made to the incoming half.
     private string? EnterJoint(bool autoLeave, ImmutableArray<ConfChangeSingle> changes)

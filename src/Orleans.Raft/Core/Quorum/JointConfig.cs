@@ -38,9 +38,17 @@ internal readonly record struct JointConfig(MajorityConfig Incoming, MajorityCon
     {
         var incoming = Incoming.VoteResult(votes);
         var outgoing = Outgoing.VoteResult(votes);
-        return incoming == outgoing ? incoming
-            : incoming is Core.VoteResult.Lost || outgoing is Core.VoteResult.Lost ? Core.VoteResult.Lost
-            : Core.VoteResult.Pending;
+        if (incoming == outgoing)
+        {
+            return incoming;
+        }
+
+        if (incoming is Core.VoteResult.Lost || outgoing is Core.VoteResult.Lost)
+        {
+            return Core.VoteResult.Lost;
+        }
+
+        return Core.VoteResult.Pending;
     }
 
     public override string ToString() => IsJoint ? $"{Incoming}&&{Outgoing}" : Incoming.ToString();

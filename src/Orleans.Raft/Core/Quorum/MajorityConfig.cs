@@ -78,9 +78,12 @@ internal readonly struct MajorityConfig(ReplicaId[] voters)
         // missing answer is not a refusal: the election continues while the missing votes could still win it.
         var needed = IsEmpty ? 0 : (Count / 2) + 1;
         Invariant.Holds(granted + missing <= Count, $"{granted} votes granted and {missing} missing of {Count}");
-        return granted >= needed ? Core.VoteResult.Won
-            : granted + missing >= needed ? Core.VoteResult.Pending
-            : Core.VoteResult.Lost;
+        if (granted >= needed)
+        {
+            return Core.VoteResult.Won;
+        }
+
+        return granted + missing >= needed ? Core.VoteResult.Pending : Core.VoteResult.Lost;
     }
 
     /// <summary>Checks that the voters ascend and are distinct: a duplicate would be counted twice.</summary>

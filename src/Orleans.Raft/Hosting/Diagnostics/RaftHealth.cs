@@ -82,15 +82,48 @@ internal sealed record RaftHealth
     public bool IsReady => !IsBroken && Waits is null && Closure is null && NotReady.Count == 0;
 
     /// <summary>The remedy for the worst of this silo's own faults; null if it has none.</summary>
-    public Remedy? OwnRemedy =>
-        Rejection is not null ? Remedies.CallsRejected(Silo)
-        : LacksFiles ? Remedies.OpenFiles(Silo)
-        : Shortage is not null ? Remedies.DiskFull(Silo)
-        : IsDamaged ? Remedies.DirectoryDamaged(Silo)
-        : IsStalled && StoreFailure is null ? Remedies.DiskHangs(Silo)
-        : MayRestartHelp ? Remedies.Faulted(Silo)
-        : Faulted.Count > 0 ? (Waits is null ? Remedies.FaultedForGood(Silo) : Remedies.NotReady(Silo))
-        : null;
+    public Remedy? OwnRemedy
+    {
+        get
+        {
+            if (Rejection is not null)
+            {
+                return Remedies.CallsRejected(Silo);
+            }
+
+            if (LacksFiles)
+            {
+                return Remedies.OpenFiles(Silo);
+            }
+
+            if (Shortage is not null)
+            {
+                return Remedies.DiskFull(Silo);
+            }
+
+            if (IsDamaged)
+            {
+                return Remedies.DirectoryDamaged(Silo);
+            }
+
+            if (IsStalled && StoreFailure is null)
+            {
+                return Remedies.DiskHangs(Silo);
+            }
+
+            if (MayRestartHelp)
+            {
+                return Remedies.Faulted(Silo);
+            }
+
+            if (Faulted.Count > 0)
+            {
+                return (Waits is null ? Remedies.FaultedForGood(Silo) : Remedies.NotReady(Silo));
+            }
+
+            return null;
+        }
+    }
 
     private string Subject => $"Raft on {Silo}";
 

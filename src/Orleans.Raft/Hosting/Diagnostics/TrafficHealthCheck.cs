@@ -56,9 +56,16 @@ internal sealed class TrafficHealthCheck(LocalRaft raft) : IHealthCheck
             || health.Faulted.Keys.Except(lost).Any()
             || (health.Waits is not null && !health.Cluster.IsCatalogStopped)
             || (!hasCaughtUp && health.NotReady.Keys.Except(lost).Any());
-        return isUnfit ? health.Advise()
-            : !hasCaughtUp && lacksVote && health.Voters is not { HasMajority: false }
-                ? "it does not vote in the membership table yet."
-            : null;
+        if (isUnfit)
+        {
+            return health.Advise();
+        }
+
+        if (!hasCaughtUp && lacksVote && health.Voters is not { HasMajority: false })
+        {
+            return "it does not vote in the membership table yet.";
+        }
+
+        return null;
     }
 }

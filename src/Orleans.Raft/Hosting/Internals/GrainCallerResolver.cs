@@ -130,10 +130,20 @@ internal static class GrainCallerResolver
         return longest;
     }
 
-    private static Caller OfMessage(object message) =>
-        IsTimer!.GetValue(message) is true || ((GrainId)Sender!.GetValue(message)!).IsSystemTarget() ? Caller.Unrepeated
-        : OneWay!.Equals(Direction!.GetValue(message)) ? Unawaited
-        : new Caller(TimeLeft: (TimeSpan?)TimeToLive!.GetValue(message));
+    private static Caller OfMessage(object message)
+    {
+        if (IsTimer!.GetValue(message) is true || ((GrainId)Sender!.GetValue(message)!).IsSystemTarget())
+        {
+            return Caller.Unrepeated;
+        }
+
+        if (OneWay!.Equals(Direction!.GetValue(message)))
+        {
+            return Unawaited;
+        }
+
+        return new Caller(TimeLeft: (TimeSpan?)TimeToLive!.GetValue(message));
+    }
 
     private static FieldInfo? FieldOf<T>(string name) =>
         Activation?.GetField(name, BindingFlags.Instance | BindingFlags.NonPublic) is { } found

@@ -122,12 +122,22 @@ internal sealed record CertificateAuthorities(string Path, X509Certificate2Colle
         // OpenSSL does not check the dates of the last certificate of an incomplete chain.
         var policy = chain.ChainPolicy;
         var now = (policy.VerificationTimeIgnored ? DateTime.UtcNow : policy.VerificationTime).ToUniversalTime();
-        return !chain.ChainElements.Skip(1).Any(one => one.Certificate.RawData.AsSpan().SequenceEqual(anchor.RawData))
-                ? Describe(chain, Unrooted)
-            : chain.ChainStatus.Any(static one => (one.Status & ~Unrooted) != 0) ? Describe(chain, foreign: default)
-            : now < anchor.NotBefore.ToUniversalTime() || now > anchor.NotAfter.ToUniversalTime()
-                ? DescribeDates(anchor, isOwn: false)
-            : null;
+        if (!chain.ChainElements.Skip(1).Any(one => one.Certificate.RawData.AsSpan().SequenceEqual(anchor.RawData)))
+        {
+            return Describe(chain, Unrooted);
+        }
+
+        if (chain.ChainStatus.Any(static one => (one.Status & ~Unrooted) != 0))
+        {
+            return Describe(chain, foreign: default);
+        }
+
+        if (now < anchor.NotBefore.ToUniversalTime() || now > anchor.NotAfter.ToUniversalTime())
+        {
+            return DescribeDates(anchor, isOwn: false);
+        }
+
+        return null;
     }
 
     // The machine may know another issue of the anchor, or authorities above it. .NET prefers those to the file's, but it
@@ -157,9 +167,12 @@ internal sealed record CertificateAuthorities(string Path, X509Certificate2Colle
             )
             .Concat(chain.ChainStatus.Select(static one => one.Status & ~Unsigned))
             .Aggregate(X509ChainStatusFlags.NoError, static (all, one) => all | one);
-        return faults is X509ChainStatusFlags.NoError ? null
-            : (faults & Unsigned) != 0 ? otherwise
-            : DescribeWithinTrust(chain, Unsigned);
+        if (faults is X509ChainStatusFlags.NoError)
+        {
+            return null;
+        }
+
+        return (faults & Unsigned) != 0 ? otherwise : DescribeWithinTrust(chain, Unsigned);
     }
 
     private static string DescribeDates(X509Certificate2 late, bool isOwn) =>
@@ -186,10 +199,17 @@ internal sealed record CertificateAuthorities(string Path, X509Certificate2Colle
         var late = chain.ChainElements.FirstOrDefault(static one =>
             one.ChainElementStatus.Any(static status => status.Status.HasFlag(X509ChainStatusFlags.NotTimeValid))
         );
-        return late is not null ? DescribeDates(late.Certificate, isOwn: late == chain.ChainElements[0])
-            : chain.ChainStatus.Any(static one => one.Status.HasFlag(X509ChainStatusFlags.NotValidForUsage))
-                ? "lacks a usage: a silo's needs serverAuth and clientAuth, and a client's needs clientAuth"
-            : $"is not valid: {string.Join(", ", chain.ChainStatus.Select(static one => one.Status).Where(one => (one & ~forgiven) != 0))}";
+        if (late is not null)
+        {
+            return DescribeDates(late.Certificate, isOwn: late == chain.ChainElements[0]);
+        }
+
+        if (chain.ChainStatus.Any(static one => one.Status.HasFlag(X509ChainStatusFlags.NotValidForUsage)))
+        {
+            return "lacks a usage: a silo's needs serverAuth and clientAuth, and a client's needs clientAuth";
+        }
+
+        return $"is not valid: {string.Join(", ", chain.ChainStatus.Select(static one => one.Status).Where(one => (one & ~forgiven) != 0))}";
     }
 }
 

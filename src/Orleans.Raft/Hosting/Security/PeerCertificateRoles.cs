@@ -33,23 +33,47 @@ internal sealed class PeerCertificateRoles(RaftTlsOptions options)
     {
         var silos = options.SiloNames;
         var clients = options.ClientNames;
-        return !string.IsNullOrEmpty(options.SiloDnsName)
+        if (
+            !string.IsNullOrEmpty(options.SiloDnsName)
             && Uri.CheckHostName(options.SiloDnsName) is UriHostNameType.Unknown
-                ? $"SiloDnsName is '{options.SiloDnsName}', which is no DNS name."
-            : silos.Concat(clients).Any(string.IsNullOrWhiteSpace) ? "SiloNames or ClientNames has an empty name."
-            : clients.Count > 0 && silos.Count == 0
-                ? "ClientNames needs SiloNames too. Without it, an unlisted certificate could still get in as a silo's."
-            : silos.Intersect(clients, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } both
-                ? $"ClientNames has '{both}', which is in SiloNames too and has a silo's rights. Remove it from one."
-            : null;
+        )
+        {
+            return $"SiloDnsName is '{options.SiloDnsName}', which is no DNS name.";
+        }
+
+        if (silos.Concat(clients).Any(string.IsNullOrWhiteSpace))
+        {
+            return "SiloNames or ClientNames has an empty name.";
+        }
+
+        if (clients.Count > 0 && silos.Count == 0)
+        {
+            return "ClientNames needs SiloNames too. Without it, an unlisted certificate could still get in as a silo's.";
+        }
+
+        if (silos.Intersect(clients, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } both)
+        {
+            return $"ClientNames has '{both}', which is in SiloNames too and has a silo's rights. Remove it from one.";
+        }
+
+        return null;
     }
 
     /// <summary>Why it does not open the silo port, and is not accepted from a server.</summary>
-    public string? WhyNoSilo(X509Certificate2 certificate) =>
-        Lacks(certificate, CertificateAuthorities.ServerUsage) ? "lacks the usage serverAuth, which a silo needs"
-        : !string.IsNullOrEmpty(options.SiloDnsName) && !certificate.MatchesHostname(options.SiloDnsName)
-            ? $"is not valid for the name '{options.SiloDnsName}'"
-        : WhyNotListed(certificate, options.SiloNames, nameof(options.SiloNames));
+    public string? WhyNoSilo(X509Certificate2 certificate)
+    {
+        if (Lacks(certificate, CertificateAuthorities.ServerUsage))
+        {
+            return "lacks the usage serverAuth, which a silo needs";
+        }
+
+        if (!string.IsNullOrEmpty(options.SiloDnsName) && !certificate.MatchesHostname(options.SiloDnsName))
+        {
+            return $"is not valid for the name '{options.SiloDnsName}'";
+        }
+
+        return WhyNotListed(certificate, options.SiloNames, nameof(options.SiloNames));
+    }
 
     /// <summary>Why it opens neither the gateway nor the clustering port.</summary>
     public string? WhyNoClient(X509Certificate2 certificate) =>

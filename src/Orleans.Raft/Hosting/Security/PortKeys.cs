@@ -77,10 +77,18 @@ internal sealed class PortKeys
     public bool IsAllCoded => IsOrleansTlsCoded && (IsClusteringTlsCoded || !_usesClusteringPort);
 
     /// <summary>The strongest protection that the process can give a connection.</summary>
-    public Protection Best =>
-        Files.Current is not null ? Protection.Certificates
-        : HasSecret ? Protection.Secret
-        : Protection.Plain;
+    public Protection Best
+    {
+        get
+        {
+            if (Files.Current is not null)
+            {
+                return Protection.Certificates;
+            }
+
+            return HasSecret ? Protection.Secret : Protection.Plain;
+        }
+    }
 
     /// <summary>Why no cluster is created with these secrets; null if they will do.</summary>
     public string? Weakness =>

@@ -588,10 +588,15 @@ internal sealed class ChannelSender
             : _hasAddress && _open.Count == 0 && now >= _nextHandshake;
 
     // The last batch in flight is reserved for control frames, so that they need not wait for the receipt of load.
-    private bool MayTakeBatch_Locked(TimeSpan now) =>
-        _control.Count > 0 ? HasPlace_Locked(now, reserved: 0)
-        : _load.Count > 0 ? MayTakeLoad_Locked(now)
-        : _open.Count == 0 && now - _lastSent >= IdleInterval;
+    private bool MayTakeBatch_Locked(TimeSpan now)
+    {
+        if (_control.Count > 0)
+        {
+            return HasPlace_Locked(now, reserved: 0);
+        }
+
+        return _load.Count > 0 ? MayTakeLoad_Locked(now) : _open.Count == 0 && now - _lastSent >= IdleInterval;
+    }
 
     private bool MayTakeLoad_Locked(TimeSpan now) =>
         _open.AwaitedBytes == 0 || (HasPlace_Locked(now, reserved: 1) && _load.SentBytes < _flow.Limit);

@@ -106,9 +106,12 @@ internal sealed class CallerLatencyMonitor(TimeSpan began)
     {
         var limit = Math.Max(TailFactor * usual.Tail, usual.Tail + NoiseMilliseconds);
         var losesRate = now.PerSecond < RateFactor * usual.PerSecond && RateFactor * now.Mean > usual.Mean;
-        return now.Tail > TailFactor * limit ? 2
-            : now.Tail > limit || losesRate ? 1
-            : -0.5;
+        if (now.Tail > TailFactor * limit)
+        {
+            return 2;
+        }
+
+        return now.Tail > limit || losesRate ? 1 : -0.5;
     }
 
     private void Learn(CallerWindow window)

@@ -42,10 +42,15 @@ internal static class FullDiskPolicy
     }
 
     /// <summary>Leader: the full disks because of which a command could not be committed; null if it could.</summary>
-    public static string? WhyNoRoom(ReplicaContext context, Replica leader) =>
-        context.Silo.Store.IsFull || context.MissingFiles is not null ? DescribeOwn(context)
-        : context.Ticks < context.Peers.ShortUntilTick ? DescribeFollowers(context, leader)
-        : null;
+    public static string? WhyNoRoom(ReplicaContext context, Replica leader)
+    {
+        if (context.Silo.Store.IsFull || context.MissingFiles is not null)
+        {
+            return DescribeOwn(context);
+        }
+
+        return context.Ticks < context.Peers.ShortUntilTick ? DescribeFollowers(context, leader) : null;
+    }
 
     private static string? DescribeFollowers(ReplicaContext context, Replica leader)
     {
@@ -58,9 +63,18 @@ internal static class FullDiskPolicy
             silo == context.Silo.Name || (context.Silo.IsAlive(silo) && full.All(peer => peer.Silo != silo));
     }
 
-    private static string? DescribeOwn(ReplicaContext context) =>
-        context.MissingFiles is { } missing ? missing.Description
-        : context.Silo.Store.GetStatus() is { Shortage: { } shortage } status
-            ? $"{(status.LacksFiles ? "writes wait" : "the disk is full")} on silo {context.Silo.Name}: {shortage}"
-        : null;
+    private static string? DescribeOwn(ReplicaContext context)
+    {
+        if (context.MissingFiles is { } missing)
+        {
+            return missing.Description;
+        }
+
+        if (context.Silo.Store.GetStatus() is { Shortage: { } shortage } status)
+        {
+            return $"{(status.LacksFiles ? "writes wait" : "the disk is full")} on silo {context.Silo.Name}: {shortage}";
+        }
+
+        return null;
+    }
 }

@@ -181,10 +181,12 @@ internal static class MembershipPlanner
         }
 
         var missing = stay.FirstOrDefault(replica => !IsIn(conf, replica));
-        return !missing.IsNone
-                ? Of($"adds {missing} as a learner", new ConfChangeSingle(ConfChangeType.AddLearnerNode, missing))
-            : !silent.IsNone ? MembershipStep.Wait($"waits for the learner {silent} to catch up")
-            : null;
+        if (!missing.IsNone)
+        {
+            return Of($"adds {missing} as a learner", new ConfChangeSingle(ConfChangeType.AddLearnerNode, missing));
+        }
+
+        return !silent.IsNone ? MembershipStep.Wait($"waits for the learner {silent} to catch up") : null;
     }
 
     private static MembershipStep? Shrink(

@@ -135,9 +135,12 @@ internal sealed partial class Replica
             return "has no vote yet";
         }
 
-        return _context.Soft.Leader.IsNone ? WireTexts.KnowsNoLeader
-            : Lag > maxLag ? $"is {Lag} entries behind"
-            : null;
+        if (_context.Soft.Leader.IsNone)
+        {
+            return WireTexts.KnowsNoLeader;
+        }
+
+        return Lag > maxLag ? $"is {Lag} entries behind" : null;
     }
 
     /// <summary>
@@ -192,11 +195,23 @@ internal sealed partial class Replica
 
     // How long the backing storage has stalled the apply; TimeSpan.MaxValue for a backlog, which waiting does not cure.
     // Null without a stall.
-    private TimeSpan? StalledFor =>
-        !_state.IsProjected ? null
-        : IsBackingStuck ? _context.Clock.Now - _applyingSince
-        : Node.Committed - _applied > Silo.MaxBacklog ? TimeSpan.MaxValue
-        : null;
+    private TimeSpan? StalledFor
+    {
+        get
+        {
+            if (!_state.IsProjected)
+            {
+                return null;
+            }
+
+            if (IsBackingStuck)
+            {
+                return _context.Clock.Now - _applyingSince;
+            }
+
+            return Node.Committed - _applied > Silo.MaxBacklog ? TimeSpan.MaxValue : null;
+        }
+    }
 
     private bool IsBackingStuck =>
         _state.IsProjected && IsApplyWaiting && _context.Clock.Now - _applyingSince > Silo.StallLimit;

@@ -32,9 +32,12 @@ internal sealed class SnapshotPermits(ReplicaContext context)
             && peer.Id != to
             && (peer.Id == status.Id || (peer.State == ProgressState.Replicate && isAlive(peer.Id)))
         );
-        return working <= voters.Length / 2 ? SnapshotUrgency.Outage
-            : working < Math.Max(voters.Length, 3) ? SnapshotUrgency.Repair
-            : SnapshotUrgency.Move;
+        if (working <= voters.Length / 2)
+        {
+            return SnapshotUrgency.Outage;
+        }
+
+        return working < Math.Max(voters.Length, 3) ? SnapshotUrgency.Repair : SnapshotUrgency.Move;
     }
 
     /// <summary>Asks for the turns of a transfer.</summary>

@@ -163,11 +163,22 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         var mayKeep = MayKeepRows;
         var found = default(PrefetchedRow?);
-        return _projected is not null ? _projected.QueryAsync(_place, query)
-            : _cold?.AsideReach(Generation, query, out found) is { } reach ? QueryAsideAsync(_cold, reach, query)
-            : found is not null && mayKeep
-                ? new(_machine.Query(new GenerationRows(Store, Generation, this) { Known = found }, query))
-            : base.QueryAsync(query);
+        if (_projected is not null)
+        {
+            return _projected.QueryAsync(_place, query);
+        }
+
+        if (_cold?.AsideReach(Generation, query, out found) is { } reach)
+        {
+            return QueryAsideAsync(_cold, reach, query);
+        }
+
+        if (found is not null && mayKeep)
+        {
+            return new(_machine.Query(new GenerationRows(Store, Generation, this) { Known = found }, query));
+        }
+
+        return base.QueryAsync(query);
     }
 
     /// <inheritdoc/>

@@ -97,13 +97,22 @@ internal static class SnapshotCodec
                 Rest = read.Rest.ToCount(),
                 Urgency = read.Urgency.ToCount(),
             };
-            return !part.Piece.IsEmpty && part.Rows.Length > 0
-                    ? throw SchemaBytes.Unexpected("rows or a piece of one", "both")
-                : part.Rest > 0 && (part.Piece.IsEmpty || part.IsLast)
-                    ? throw SchemaBytes.Unexpected("a row that ends with the snapshot", "one that goes on")
-                : part.Rest > Array.MaxLength - part.Piece.Length
-                    ? throw SchemaBytes.Unexpected("a row that an array can hold", "a larger one")
-                : part;
+            if (!part.Piece.IsEmpty && part.Rows.Length > 0)
+            {
+                throw SchemaBytes.Unexpected("rows or a piece of one", "both");
+            }
+
+            if (part.Rest > 0 && (part.Piece.IsEmpty || part.IsLast))
+            {
+                throw SchemaBytes.Unexpected("a row that ends with the snapshot", "one that goes on");
+            }
+
+            if (part.Rest > Array.MaxLength - part.Piece.Length)
+            {
+                throw SchemaBytes.Unexpected("a row that an array can hold", "a larger one");
+            }
+
+            return part;
         });
 
     /// <summary>Reads a row.</summary>

@@ -99,10 +99,20 @@ internal sealed record PlanEvent(StepKind Kind, string Reason)
         Change is null ? Reason : $"{Change.Group} {DescribeMove(Change.Add, Change.Leave)}: {Reason}";
 
     /// <summary>A move as the predicate of a sentence about its group.</summary>
-    public static string DescribeMove(ImmutableArray<string> add, ImmutableArray<string> leave) =>
-        add.IsEmpty ? $"leaves {string.Join(", ", leave)}"
-        : leave.IsEmpty ? $"gets a replica on {string.Join(", ", add)}"
-        : $"moves from {string.Join(", ", leave)} to {string.Join(", ", add)}";
+    public static string DescribeMove(ImmutableArray<string> add, ImmutableArray<string> leave)
+    {
+        if (add.IsEmpty)
+        {
+            return $"leaves {string.Join(", ", leave)}";
+        }
+
+        if (leave.IsEmpty)
+        {
+            return $"gets a replica on {string.Join(", ", add)}";
+        }
+
+        return $"moves from {string.Join(", ", leave)} to {string.Join(", ", add)}";
+    }
 }
 
 /// <summary>

@@ -139,10 +139,20 @@ internal sealed class ProviderOutbox(
                 + $"Call AddRaftStreams(\"{provider}\") on every silo."
         );
 
-    private StreamId? ChangeStreamOf(GrainId grain, string stateName) =>
-        grain.Type == Subscriptions ? null
-        : options.ChangeFeedStream is { } choose ? choose(grain, stateName)
-        : RaftStateChange.StreamOf(grain.Type);
+    private StreamId? ChangeStreamOf(GrainId grain, string stateName)
+    {
+        if (grain.Type == Subscriptions)
+        {
+            return null;
+        }
+
+        if (options.ChangeFeedStream is { } choose)
+        {
+            return choose(grain, stateName);
+        }
+
+        return RaftStateChange.StreamOf(grain.Type);
+    }
 
     /// <summary>The outboxes of an activation.</summary>
     private sealed class Attached : Dictionary<(string Provider, string State), StagedEvents>;

@@ -344,9 +344,12 @@ internal sealed class StagedEvents : IStagedAttachments
             .. commits.Select(static one => one.IsOfDelivery),
             .. isOwn ? [] : (bool[])[DeliveryContext.IsSet],
         ];
-        return !areOfDelivery.Contains(true) ? WriteOrigin.Outside
-            : areOfDelivery.Contains(false) ? WriteOrigin.Mixed
-            : WriteOrigin.Delivery;
+        if (!areOfDelivery.Contains(true))
+        {
+            return WriteOrigin.Outside;
+        }
+
+        return areOfDelivery.Contains(false) ? WriteOrigin.Mixed : WriteOrigin.Delivery;
     }
 
     private async Task ReadAsync(IOutboxState state)

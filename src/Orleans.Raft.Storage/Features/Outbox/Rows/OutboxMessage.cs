@@ -112,10 +112,20 @@ internal sealed record OutboxWrite(
 )
 {
     /// <summary>The write or clear in a command for a group of states, with or without events; empty if it has none.</summary>
-    public static ReadOnlyMemory<byte> Unwrap(ReadOnlyMemory<byte> command) =>
-        !OutboxMessage.TryDecode(command, out var message) ? command
-        : message.IsWrite ? new ByteReader(message.Body).Bytes()
-        : default;
+    public static ReadOnlyMemory<byte> Unwrap(ReadOnlyMemory<byte> command)
+    {
+        if (!OutboxMessage.TryDecode(command, out var message))
+        {
+            return command;
+        }
+
+        if (message.IsWrite)
+        {
+            return new ByteReader(message.Body).Bytes();
+        }
+
+        return default;
+    }
 
     /// <summary>Decodes a message's body; null if it is malformed.</summary>
     public static OutboxWrite? TryDecode(ReadOnlyMemory<byte> body)

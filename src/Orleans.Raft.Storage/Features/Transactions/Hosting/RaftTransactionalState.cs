@@ -77,9 +77,17 @@ internal sealed class RaftTransactionalState<T>(IServiceProvider services, Func<
     private TransactionInfo Begin(bool isUpdate)
     {
         var info = TransactionContext.GetRequiredTransactionInfo();
-        return _isInOperation ? throw new LockRecursionException("A state cannot be used within its own operation.")
-            : isUpdate && info.IsReadOnly ? throw new OrleansReadOnlyViolatedException(info.Id)
-            : info;
+        if (_isInOperation)
+        {
+            throw new LockRecursionException("A state cannot be used within its own operation.");
+        }
+
+        if (isUpdate && info.IsReadOnly)
+        {
+            throw new OrleansReadOnlyViolatedException(info.Id);
+        }
+
+        return info;
     }
 
     private TResult Run<TResult>(Func<T, TResult> operation, T value)

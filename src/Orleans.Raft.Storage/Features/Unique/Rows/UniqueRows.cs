@@ -183,11 +183,20 @@ internal sealed class UniqueRows(StoredGroupConstants storedConstants, IndexRows
         return result;
     }
 
-    private static Result Inspect(byte[]? row, ulong index, Reservation item) =>
-        row is null || RecordRow.Decode(row) is not { Exists: true } record ? Result.Free
-        : StateIndexKeys.Find(record.IndexKeys, index) is not { IsPending: false } indexKeys ? Result.Unknown
-        : indexKeys.Contains([(byte)IndexKeyKind.Value, .. item.Value.Span]) ? Result.Held
-        : Result.Free;
+    private static Result Inspect(byte[]? row, ulong index, Reservation item)
+    {
+        if (row is null || RecordRow.Decode(row) is not { Exists: true } record)
+        {
+            return Result.Free;
+        }
+
+        if (StateIndexKeys.Find(record.IndexKeys, index) is not { IsPending: false } indexKeys)
+        {
+            return Result.Unknown;
+        }
+
+        return indexKeys.Contains([(byte)IndexKeyKind.Value, .. item.Value.Span]) ? Result.Held : Result.Free;
+    }
 
     private static byte[] RecordKeyOf(UniqueRequest request, Reservation item) =>
         RecordRow.KeyOf([.. request.States.Span, .. item.Grain.Span]);

@@ -39,12 +39,30 @@ internal sealed class GrainRowLayout(string serviceId, GroupOrigin origin, Froze
         key is [var tag, ..] && kinds.TryGetValue(tag, out var kind) ? kind : null;
 
     /// <inheritdoc/>
-    public int SlotOf(ReadOnlySpan<byte> key) =>
-        KindOf(key) is not { } kind ? IRowLayout.Stays
-        : kind.SlotOf is { } slotOf ? slotOf(key)
-        : !RecordKey.TryParse(key[1..], out var grain, out var state) ? IRowLayout.Stays
-        : key[1..].SequenceEqual(FamilyMetadata.UnmarkedKey) ? IRowLayout.Shared
-        : GrainSlot.Of(origin.SlotRule, serviceId, origin.Id.Name, grain, state);
+    public int SlotOf(ReadOnlySpan<byte> key)
+    {
+        if (KindOf(key) is not { } kind)
+        {
+            return IRowLayout.Stays;
+        }
+
+        if (kind.SlotOf is { } slotOf)
+        {
+            return slotOf(key);
+        }
+
+        if (!RecordKey.TryParse(key[1..], out var grain, out var state))
+        {
+            return IRowLayout.Stays;
+        }
+
+        if (key[1..].SequenceEqual(FamilyMetadata.UnmarkedKey))
+        {
+            return IRowLayout.Shared;
+        }
+
+        return GrainSlot.Of(origin.SlotRule, serviceId, origin.Id.Name, grain, state);
+    }
 
     /// <inheritdoc/>
     public bool IsBackedUp(ReadOnlySpan<byte> key) => KindOf(key) is { IsBackedUp: true };

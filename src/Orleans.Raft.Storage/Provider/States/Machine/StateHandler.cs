@@ -69,10 +69,17 @@ internal sealed class StateHandler(
     private GrainAnswer Find(GenerationRows rows, in GrainQuery query)
     {
         var constants = storedConstants.Of(rows);
-        return !constants.Owns(query.Slot) ? new GrainAnswer(GrainResult.NotOwned, constants.Groups, null)
-            : gate.TryFind(rows, query.Key, out var record)
-                ? new GrainAnswer(GrainResult.Read, constants.Groups, record)
-            : new GrainAnswer(GrainResult.Moved, constants.Groups, null);
+        if (!constants.Owns(query.Slot))
+        {
+            return new GrainAnswer(GrainResult.NotOwned, constants.Groups, null);
+        }
+
+        if (gate.TryFind(rows, query.Key, out var record))
+        {
+            return new GrainAnswer(GrainResult.Read, constants.Groups, record);
+        }
+
+        return new GrainAnswer(GrainResult.Moved, constants.Groups, null);
     }
 
     private byte[] Export(GenerationRows rows, in GrainQuery query)

@@ -97,13 +97,24 @@ internal static class RebuildRule
         replica is { Placed.IsLeaving: true, Report: { Damage.Length: > 0 } or { StoppedEntry: > 0 } };
 
     // A state machine that throws on a command that a majority has applied has met a damaged state.
-    private static string? DescribeDamage(PlanDraft draft, PlannedGroup group, PlannedReplica replica) =>
-        replica.Report is { Damage.Length: > 0 } damaged ? damaged.Damage
-        : replica is { IsVoter: true, Report: { StoppedEntry: > 0 and var entry, Evidence.Length: > 0 } }
-        && group.Replicas.Count(one => one.Works && one.Report!.Applied >= entry) > group.Voters / 2
-        && !draft.Catalog.SkippedBy(group.Id).Any(skipped => skipped.Index == entry)
-            ? $"has failed on entry {entry}, which a majority has applied"
-        : null;
+    private static string? DescribeDamage(PlanDraft draft, PlannedGroup group, PlannedReplica replica)
+    {
+        if (replica.Report is { Damage.Length: > 0 } damaged)
+        {
+            return damaged.Damage;
+        }
+
+        if (
+            replica is { IsVoter: true, Report: { StoppedEntry: > 0 and var entry, Evidence.Length: > 0 } }
+            && group.Replicas.Count(one => one.Works && one.Report!.Applied >= entry) > group.Voters / 2
+            && !draft.Catalog.SkippedBy(group.Id).Any(skipped => skipped.Index == entry)
+        )
+        {
+            return $"has failed on entry {entry}, which a majority has applied";
+        }
+
+        return null;
+    }
 
     // A silo with a damaged directory keeps it until the group can do without it, which is only after this rebuild. But
     // its store may stop at any time, so it counts only against a replica that has faulted, whose vote is lost anyway.

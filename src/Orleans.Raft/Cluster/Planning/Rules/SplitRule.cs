@@ -181,10 +181,17 @@ internal static class SplitRule
         var report = group.Replicas.FirstOrDefault(one => one.Silo == group.Leader)?.Report;
         var bytes = report?.RowSlots == slots.Count ? report.RowBytes : 0;
         var holders = draft.Silos.Count(static silo => silo is { IsHolder: true, IsDead: false });
-        return bytes > draft.Settings.MaxGroupBytes ? "it is larger than RaftOptions.MaxGroupBytes"
-            : bytes > LimitOf(draft.Settings.MaxGroupBytes, groups, holders)
-                ? $"it has {SpreadBytes >> 20} MiB, and its family has fewer groups than there are holders"
-            : null;
+        if (bytes > draft.Settings.MaxGroupBytes)
+        {
+            return "it is larger than RaftOptions.MaxGroupBytes";
+        }
+
+        if (bytes > LimitOf(draft.Settings.MaxGroupBytes, groups, holders))
+        {
+            return $"it has {SpreadBytes >> 20} MiB, and its family has fewer groups than there are holders";
+        }
+
+        return null;
     }
 
     private static string? WhyBusy(PlanDraft draft, PlannedGroup group, SlotRange slots, int groups)
@@ -214,25 +221,51 @@ internal static class SplitRule
             !group.IsOn(silo) && silo.CanRun(group) && silo.Facts is { HasSpareProcessor: true };
     }
 
-    private static string? WhyNever(PlannedSilo[] silos, CatalogFamily family, SlotRange slots) =>
-        family is { Name: FamilySettings.Reminders, SlotRule: SlotRule.State }
-            ? "the reminders' groups were created by a release that did not place them by slots. To get more groups, "
-                + "back them up and restore them into a new cluster"
-        : Array.Find(silos, silo => FactsOf(silo, family) is { Refusal.Length: > 0 }) is { } refusing
-            ? $"on {refusing.Name}, {FactsOf(refusing, family)!.Refusal}"
-        : slots.Count == 1 ? "it has only one slot left"
-        : null;
+    private static string? WhyNever(PlannedSilo[] silos, CatalogFamily family, SlotRange slots)
+    {
+        if (family is { Name: FamilySettings.Reminders, SlotRule: SlotRule.State })
+        {
+            return "the reminders' groups were created by a release that did not place them by slots. To get more groups, "
+                + "back them up and restore them into a new cluster";
+        }
 
-    private static string? WhyNotNow(PlannedGroup group, CatalogFamily family) =>
-        !group.CanDecide || group.IsMoving || group.Working < group.Replicas.Length
-            ? "not all of its replicas work, or one is moving"
-        : group.Placement.IsEmptied ? "it has lost its data, and waits for a restore"
-        : group.IsDisputed || group.Replicas.Any(group.IsMarked) ? "an audit has found that its replicas differ"
-        : Array.Find(group.Staying, silo => FactsOf(silo, family) is null) is { } unaware
-            ? $"{unaware.Name} does not report that it can split the family"
-        : Array.Find(group.Staying, silo => !silo.HasRoom(group.Bytes / 2, PlannedSilo.Full)) is { } full
-            ? $"the disk of {full.Name} has no room for a copy of half of it"
-        : null;
+        if (Array.Find(silos, silo => FactsOf(silo, family) is { Refusal.Length: > 0 }) is { } refusing)
+        {
+            return $"on {refusing.Name}, {FactsOf(refusing, family)!.Refusal}";
+        }
+
+        return slots.Count == 1 ? "it has only one slot left" : null;
+    }
+
+    private static string? WhyNotNow(PlannedGroup group, CatalogFamily family)
+    {
+        if (!group.CanDecide || group.IsMoving || group.Working < group.Replicas.Length)
+        {
+            return "not all of its replicas work, or one is moving";
+        }
+
+        if (group.Placement.IsEmptied)
+        {
+            return "it has lost its data, and waits for a restore";
+        }
+
+        if (group.IsDisputed || group.Replicas.Any(group.IsMarked))
+        {
+            return "an audit has found that its replicas differ";
+        }
+
+        if (Array.Find(group.Staying, silo => FactsOf(silo, family) is null) is { } unaware)
+        {
+            return $"{unaware.Name} does not report that it can split the family";
+        }
+
+        if (Array.Find(group.Staying, silo => !silo.HasRoom(group.Bytes / 2, PlannedSilo.Full)) is { } full)
+        {
+            return $"the disk of {full.Name} has no room for a copy of half of it";
+        }
+
+        return null;
+    }
 
     private static void RecordWaiting(PlanDraft draft, CatalogFamily family, PlannedGroup[] groups)
     {
