@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Cluster;
@@ -42,108 +41,106 @@ internal static class CatalogChanges
         return null;
     }
 
-    private static string? TryApply(ref Catalog catalog, CatalogStep step)
-    {
-        switch (step)
+    private static string? TryApply(ref Catalog catalog, CatalogStep step) =>
+        step switch
         {
-            case CatalogStep.Declare declare:
-                return TryUpdate(ref catalog, declare.Silo, silo =>
-                    silo.Process == declare.Process ? silo with { HolderSetting = declare.HolderSetting } : silo
-                );
-            case CatalogStep.SetBackupMetadata set:
-                catalog = catalog with { BackupMetadata = set.Metadata };
-                return null;
-            case CatalogStep.Create create:
-                return TryCreate(ref catalog, create.Family);
-            case CatalogStep.Move move:
-                return CatalogMoves.TryMove(ref catalog, move.Change);
-            case CatalogStep.Admit admit:
-                return TryUpdate(ref catalog, admit.Silo, static silo =>
-                    silo with
-                    {
-                        IsRetired = false,
-                        IsGone = false,
-                        IsAdded = true,
-                        AwaitsRemoval = false,
-                    }
-                );
-            case CatalogStep.Retire retire:
-                return TryUpdate(ref catalog, retire.Silo, static silo =>
-                    silo with
-                    {
-                        IsRetired = true,
-                        IsGone = false,
-                        IsAdded = false,
-                        AwaitsRemoval = false,
-                    }
-                );
-            case CatalogStep.AwaitRemoval drained:
-                return TryUpdate(ref catalog, drained.Silo, static silo => silo with { AwaitsRemoval = true });
-            case CatalogStep.Pause pause:
-                catalog = catalog with { PausedUntil = pause.Until };
-                return null;
-            case CatalogStep.Forget forget:
-                return TryForget(ref catalog, forget.Silo);
-            case CatalogStep.Recover recover:
-                return TryRecover(ref catalog, recover);
-            case CatalogStep.SetControlFactor set:
-                catalog = catalog with { ControlFactor = set.Factor };
-                return null;
-            case CatalogStep.RaiseLevel raise:
-                catalog = catalog with { FeatureLevel = Math.Max(catalog.FeatureLevel, raise.To) };
-                return null;
-            default:
-                return TryApplyPlanned(ref catalog, step);
-        }
-    }
-
-    // The steps from FeatureLevels.Autopilot on.
-    private static string? TryApplyPlanned(ref Catalog catalog, CatalogStep step)
-    {
-        switch (step)
-        {
-            case CatalogStep.Locate locate:
-                return TryUpdate(ref catalog, locate.Silo, silo => silo with { Zone = locate.Zone });
-            case CatalogStep.SetDead set:
-                return TryUpdate(ref catalog, set.Silo, silo => silo with { IsDead = set.IsDead });
-            case CatalogStep.SetTarget { Target: var target }:
-                catalog = catalog with
+            CatalogStep.Declare declare => TryUpdate(ref catalog, declare.Silo, silo =>
+                silo.Process == declare.Process ? silo with { HolderSetting = declare.HolderSetting } : silo
+            ),
+            CatalogStep.SetBackupMetadata set => Accept(out catalog, catalog with { BackupMetadata = set.Metadata }),
+            CatalogStep.Create create => TryCreate(ref catalog, create.Family),
+            CatalogStep.Move move => CatalogMoves.TryMove(ref catalog, move.Change),
+            CatalogStep.Admit admit => TryUpdate(ref catalog, admit.Silo, Admitted),
+            CatalogStep.Retire retire => TryUpdate(ref catalog, retire.Silo, Retired),
+            CatalogStep.AwaitRemoval drained => TryUpdate(ref catalog, drained.Silo, static silo =>
+                silo with
+                {
+                    AwaitsRemoval = true,
+                }
+            ),
+            CatalogStep.Pause pause => Accept(out catalog, catalog with { PausedUntil = pause.Until }),
+            CatalogStep.Forget forget => TryForget(ref catalog, forget.Silo),
+            CatalogStep.Recover recover => TryRecover(ref catalog, recover),
+            CatalogStep.SetControlFactor set => Accept(out catalog, catalog with { ControlFactor = set.Factor }),
+            CatalogStep.RaiseLevel raise => Accept(
+                out catalog,
+                catalog with
+                {
+                    FeatureLevel = Math.Max(catalog.FeatureLevel, raise.To),
+                }
+            ),
+            CatalogStep.Locate locate => TryUpdate(ref catalog, locate.Silo, silo => silo with { Zone = locate.Zone }),
+            CatalogStep.SetDead set => TryUpdate(ref catalog, set.Silo, silo => silo with { IsDead = set.IsDead }),
+            CatalogStep.SetTarget { Target: var target } => Accept(
+                out catalog,
+                catalog with
                 {
                     Targets = catalog.Targets.RemoveAll(former => former.Family == target.Family).Add(target),
-                };
-                return null;
-            case CatalogStep.SetAudit { Audit: var audit }:
-                catalog = catalog with { Audits = catalog.Audits.SetItem(audit.Group, audit) };
-                return null;
-            case CatalogStep.Split split:
-                return CatalogSplits.TryBegin(ref catalog, split.Family, split.Added);
-            case CatalogStep.EndSplit end:
-                return CatalogSplits.TryEnd(ref catalog, end.Target);
-            case CatalogStep.Pin pin:
-                return TryUpdate(ref catalog, pin.Group, placement => placement with { IsPinned = pin.IsPinned });
-            case CatalogStep.SetEmptied set:
-                return TryUpdate(ref catalog, set.Group, placement => placement with { IsEmptied = set.IsEmptied });
-            case CatalogStep.Keep keep:
-                return TryKeep(ref catalog, keep);
-            case CatalogStep.RecordEvent eventStep:
-                catalog = catalog with { Events = [.. catalog.Events.TakeLast(PlanEvent.Kept - 1), eventStep.Event] };
-                return null;
-            case CatalogStep.Drop drop:
-                catalog = CatalogDrops.With(catalog, drop.Family);
-                return null;
-            case CatalogStep.FinishUpgrade { Known: var level }:
-                catalog = catalog with
+                }
+            ),
+            CatalogStep.SetAudit { Audit: var audit } => Accept(
+                out catalog,
+                catalog with
                 {
-                    Silos =
-                    [
-                        .. catalog.Silos.Select(silo => silo.IsRetired ? silo : silo with { FeatureLevel = level }),
-                    ],
-                };
-                return null;
-            default:
-                throw new UnreachableException();
-        }
+                    Audits = catalog.Audits.SetItem(audit.Group, audit),
+                }
+            ),
+            CatalogStep.Split split => CatalogSplits.TryBegin(ref catalog, split.Family, split.Added),
+            CatalogStep.EndSplit end => CatalogSplits.TryEnd(ref catalog, end.Target),
+            CatalogStep.Pin pin => TryUpdate(ref catalog, pin.Group, placement =>
+                placement with
+                {
+                    IsPinned = pin.IsPinned,
+                }
+            ),
+            CatalogStep.SetEmptied set => TryUpdate(ref catalog, set.Group, placement =>
+                placement with
+                {
+                    IsEmptied = set.IsEmptied,
+                }
+            ),
+            CatalogStep.Keep keep => TryKeep(ref catalog, keep),
+            CatalogStep.RecordEvent record => Accept(out catalog, WithEvent(catalog, record.Event)),
+            CatalogStep.Drop drop => Accept(out catalog, CatalogDrops.With(catalog, drop.Family)),
+            CatalogStep.FinishUpgrade finish => Accept(out catalog, WithSilosAt(catalog, finish.Known)),
+        };
+
+    // For the steps that are never refused.
+    private static string? Accept(out Catalog catalog, Catalog changed)
+    {
+        catalog = changed;
+        return null;
     }
+
+    private static SiloBinding Admitted(SiloBinding silo) =>
+        silo with
+        {
+            IsRetired = false,
+            IsGone = false,
+            IsAdded = true,
+            AwaitsRemoval = false,
+        };
+
+    private static SiloBinding Retired(SiloBinding silo) =>
+        silo with
+        {
+            IsRetired = true,
+            IsGone = false,
+            IsAdded = false,
+            AwaitsRemoval = false,
+        };
+
+    private static Catalog WithEvent(Catalog catalog, PlanEvent added) =>
+        catalog with
+        {
+            Events = [.. catalog.Events.TakeLast(PlanEvent.Kept - 1), added],
+        };
+
+    private static Catalog WithSilosAt(Catalog catalog, int level) =>
+        catalog with
+        {
+            Silos = [.. catalog.Silos.Select(silo => silo.IsRetired ? silo : silo with { FeatureLevel = level })],
+        };
 
     private static string? TryUpdate(
         ref Catalog catalog,

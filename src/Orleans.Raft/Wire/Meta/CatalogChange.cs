@@ -15,7 +15,7 @@ namespace Orleans.Raft.Wire;
 internal sealed record CatalogChange(long? IfVersion, ImmutableArray<CatalogStep> Steps);
 
 /// <summary>One step of a <see cref="CatalogChange"/>.</summary>
-internal abstract record CatalogStep
+internal closed record CatalogStep
 {
     private CatalogStep() { }
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Google.Protobuf;
 
 namespace Orleans.Raft.Wire;
@@ -135,7 +134,6 @@ internal static partial class MetaCodec
             CatalogStep.Drop drop => new() { Drop = ToSchema(drop.Family) },
             CatalogStep.FinishUpgrade finish => new() { FinishUpgrade = (uint)finish.Known },
             CatalogStep.RaiseLevel raise => new() { RaiseLevel = (uint)raise.To },
-            _ => throw new UnreachableException(),
         };
 
     private static CatalogStep ToValue(Schema.CatalogStep read) =>
