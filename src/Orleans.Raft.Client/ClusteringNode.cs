@@ -241,16 +241,29 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
     /// <summary>The voters that the process waits for, and why, as text for operators.</summary>
     public string DescribeWaiting()
     {
-        var own =
-            IsUnnamedBesideOneVoter
-                ? $"This silo has no name, so it is not the voter {_settings.Voters.Keys.First()}. If it is meant to be, "
-                    + $"set SiloOptions.SiloName (Orleans:Name) to {_settings.Voters.Keys.First()}. Otherwise it waits for that voter. "
-            : _voter is null && _settings.IsSilo
-                ? $"{Name} is not one of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote (a "
-                    + "voter's name is its SiloOptions.SiloName). "
-                    + (_settings.Voters.ContainsKey("0") ? ListHint : "")
-            : _voter?.Finding is { Length: > 0 } finding ? $"{Name}: {finding}. "
-            : "";
+        string own;
+        if (IsUnnamedBesideOneVoter)
+        {
+            own =
+                $"This silo has no name, so it is not the voter {_settings.Voters.Keys.First()}. If it is meant to be, "
+                + $"set SiloOptions.SiloName (Orleans:Name) to {_settings.Voters.Keys.First()}. Otherwise it waits for that voter. ";
+        }
+        else if (_voter is null && _settings.IsSilo)
+        {
+            own =
+                $"{Name} is not one of the voters {string.Join(", ", _settings.Voters.Keys)}, and does not vote (a "
+                + "voter's name is its SiloOptions.SiloName). "
+                + (_settings.Voters.ContainsKey("0") ? ListHint : "");
+        }
+        else if (_voter?.Finding is { Length: > 0 } finding)
+        {
+            own = $"{Name}: {finding}. ";
+        }
+        else
+        {
+            own = "";
+        }
+
         var voters = Table?.Voters.Values.ToLookup(static voter => voter.Name, StringComparer.OrdinalIgnoreCase);
 
         // A link remains after its voter has been replaced; such links are left out.

@@ -149,10 +149,18 @@ internal sealed record VoterSettings
         if (!IPAddress.TryParse(host, out var ip))
         {
             // A name may resolve to either family, and the listener on all addresses of IPv6 takes both.
-            ip =
-                host.Equals("localhost", StringComparison.OrdinalIgnoreCase) ? IPAddress.Loopback
-                : Socket.OSSupportsIPv6 ? IPAddress.IPv6Any
-                : IPAddress.Any;
+            if (host.Equals("localhost", StringComparison.OrdinalIgnoreCase))
+            {
+                ip = IPAddress.Loopback;
+            }
+            else if (Socket.OSSupportsIPv6)
+            {
+                ip = IPAddress.IPv6Any;
+            }
+            else
+            {
+                ip = IPAddress.Any;
+            }
         }
 
         // There are many loopback addresses: a connection to one does not reach a listener on another.

@@ -392,10 +392,12 @@ internal sealed class RaftJournal(RaftJournalStorage storage, string id) : IJour
 
         var extent = JournalExtent.Parser.ParseFrom(answer.Value.Span);
         var isDeleted = isRepeated && kind == JournalMachine.Delete && extent.Version.IsEmpty;
-        _seen =
-            answer.Result is RowResult.Done || isDeleted ? extent
-            : answer.Rows.Count == 0 ? throw Expired()
-            : throw Conflict(write.Expected, extent.Version);
+        if (answer.Result is not RowResult.Done && !isDeleted)
+        {
+            throw answer.Rows.Count == 0 ? Expired() : Conflict(write.Expected, extent.Version);
+        }
+
+        _seen = extent;
     }
 
     // Stages all parts but the last, in a new run.

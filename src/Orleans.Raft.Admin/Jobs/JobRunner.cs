@@ -98,10 +98,20 @@ internal sealed partial class JobRunner(
         }
         catch (Exception) when (job.Token.IsCancellationRequested)
         {
-            var why =
-                job.IsCancelledByCaller ? "The job was cancelled."
-                : stopping.IsCancellationRequested ? $"The job ended because {silo} is stopping."
-                : $"The job did not finish within RaftAdminOptions.JobTimeout, {timeout}: {job.View.Message}";
+            string why;
+            if (job.IsCancelledByCaller)
+            {
+                why = "The job was cancelled.";
+            }
+            else if (stopping.IsCancellationRequested)
+            {
+                why = $"The job ended because {silo} is stopping.";
+            }
+            else
+            {
+                why = $"The job did not finish within RaftAdminOptions.JobTimeout, {timeout}: {job.View.Message}";
+            }
+
             job.End(JobState.Cancelled, $"{why} {job.Aftermath}".TrimEnd());
         }
         catch (Exception exception)

@@ -114,12 +114,17 @@ internal sealed record Comparison(string Group, string? Problem, RaftChecksum[] 
             .Where(one => one.Sha256 is not null)
             .GroupBy(one => one.Sha256, one => one.Silo)
             .ToArray();
-        var problem =
-            parties.Length > 1
-                ? $"The replicas differ: {string.Join(" versus ", parties.Select(silos => string.Join(" and ", silos)))}."
-            : Array.Find(checksums, one => one.Sha256 is null) is { } silent
-                ? $"The replica on {silent.Silo} gave no checksum: {silent.Error}"
-            : null;
+        string? problem = null;
+        if (parties.Length > 1)
+        {
+            problem =
+                $"The replicas differ: {string.Join(" versus ", parties.Select(silos => string.Join(" and ", silos)))}.";
+        }
+        else if (Array.Find(checksums, one => one.Sha256 is null) is { } silent)
+        {
+            problem = $"The replica on {silent.Silo} gave no checksum: {silent.Error}";
+        }
+
         return new Comparison(id.ToString(), problem, checksums);
     }
 }

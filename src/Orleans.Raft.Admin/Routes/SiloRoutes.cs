@@ -143,11 +143,20 @@ internal sealed class SiloRoutes : IAdminRoutes
     private static async Task<object?> PreviewRemovalAsync(AdminCall call)
     {
         var (silo, successor) = await PlanRemovalAsync(call);
-        var vote =
-            successor is not null ? $" Its vote will pass to {successor}."
-            : (call.Optional("successor") ?? call.Optional("address")) is { } given
-                ? $" It has no vote, so none passes to {given}."
-            : "";
+        string vote;
+        if (successor is not null)
+        {
+            vote = $" Its vote will pass to {successor}.";
+        }
+        else if ((call.Optional("successor") ?? call.Optional("address")) is { } given)
+        {
+            vote = $" It has no vote, so none passes to {given}.";
+        }
+        else
+        {
+            vote = "";
+        }
+
         return new { Effect = silo.DrainEffect + vote, Successor = successor };
     }
 

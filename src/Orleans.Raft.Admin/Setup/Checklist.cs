@@ -65,11 +65,16 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
     {
         var without = Holders.Where(silo => string.IsNullOrEmpty(silo.Zone)).Select(silo => silo.Name).ToArray();
         var zones = Holders.Select(silo => silo.Zone).Distinct().ToArray();
-        var advice =
-            without.Length > 0 ? $"{string.Join(", ", without)}: Set Orleans:Raft:Zone to the zone, rack or host."
-            : zones.Length < SafeCopies
-                ? $"All holders are in {string.Join(" and ", zones)}, so the loss of one zone can stop the cluster."
-            : null;
+        string? advice = null;
+        if (without.Length > 0)
+        {
+            advice = $"{string.Join(", ", without)}: Set Orleans:Raft:Zone to the zone, rack or host.";
+        }
+        else if (zones.Length < SafeCopies)
+        {
+            advice = $"All holders are in {string.Join(" and ", zones)}, so the loss of one zone can stop the cluster.";
+        }
+
         return new("zones", "Spread the holders over three zones.", "docs/autopilot.md#zones", advice, []);
     }
 

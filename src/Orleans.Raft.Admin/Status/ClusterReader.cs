@@ -399,12 +399,20 @@ internal sealed class ClusterReader(AdminSilo silo)
         {
             Replicas = Math.Max(one.Replicas ?? 0, groups.Count(group => group.On(one.Name) is not null)),
         };
-        var waits =
-            health.RejectingVoters.Any(other => other.Silo.Equals(one.Name, StringComparison.OrdinalIgnoreCase))
-                ? "its connection to the answering silo is rejected"
-            : survey?.Find(one.Name) is { IsRunning: true } ? "it waits for the membership table"
-            : health.Findings.Any(found => found.Message == Diagnosis.OfStart(one.Name).Message) ? "it is starting"
-            : null;
+        string? waits = null;
+        if (health.RejectingVoters.Any(other => other.Silo.Equals(one.Name, StringComparison.OrdinalIgnoreCase)))
+        {
+            waits = "its connection to the answering silo is rejected";
+        }
+        else if (survey?.Find(one.Name) is { IsRunning: true })
+        {
+            waits = "it waits for the membership table";
+        }
+        else if (health.Findings.Any(found => found.Message == Diagnosis.OfStart(one.Name).Message))
+        {
+            waits = "it is starting";
+        }
+
         return one.State is SiloState.Dead or SiloState.Suspect && waits is not null
             ? one with
             {

@@ -62,19 +62,32 @@ internal sealed class FreeSpaceMonitor(IFileSystem files, string directory, long
 
         // Hysteresis: a shortage ends only a little above the reserve, or it would flip with every file.
         var least = IsShort ? kept + (kept / 8) : kept;
-        _shortage =
-            _refusal is { } refusal ? refusal
-            : free < least && Quota.RoomOf(directory) is not null ? new($"the disk quota for {directory} is used up")
-            : free < least
-                ? new(
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"the volume of {directory} has {free >> 20} MiB left, and {kept >> 20} MiB are kept free "
-                            + $"(RaftEngineOptions.ReserveBytes)"
-                    )
+        if (_refusal is { } refusal)
+        {
+            _shortage = refusal;
+        }
+        else if (free < least && Quota.RoomOf(directory) is not null)
+        {
+            _shortage = new($"the disk quota for {directory} is used up");
+        }
+        else if (free < least)
+        {
+            _shortage = new(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"the volume of {directory} has {free >> 20} MiB left, and {kept >> 20} MiB are kept free "
+                        + $"(RaftEngineOptions.ReserveBytes)"
                 )
-            : OpenFiles.AreExhausted ? new(OpenFiles.Exhausted, IsOfFiles: true)
-            : null;
+            );
+        }
+        else if (OpenFiles.AreExhausted)
+        {
+            _shortage = new(OpenFiles.Exhausted, IsOfFiles: true);
+        }
+        else
+        {
+            _shortage = null;
+        }
     }
 }
 

@@ -123,13 +123,21 @@ internal readonly record struct BatchHeader(
             offset += record.RecordSize;
         }
 
-        problem =
-            offset != header.BodyLength
-                ? $"batch {header.Sequence}: expected {header.BodyLength} bytes of records, found {offset}"
-            : ~running != header.BodyChecksum
-                ? $"batch {header.Sequence}: expected checksum {header.BodyChecksum:x8} over its record heads, found "
-                    + $"{~running:x8}"
-            : null;
+        if (offset != header.BodyLength)
+        {
+            problem = $"batch {header.Sequence}: expected {header.BodyLength} bytes of records, found {offset}";
+        }
+        else if (~running != header.BodyChecksum)
+        {
+            problem =
+                $"batch {header.Sequence}: expected checksum {header.BodyChecksum:x8} over its record heads, found "
+                + $"{~running:x8}";
+        }
+        else
+        {
+            problem = null;
+        }
+
         return problem is null;
     }
 }

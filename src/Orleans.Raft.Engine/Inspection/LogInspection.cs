@@ -152,11 +152,19 @@ internal sealed class LogInspection : IDisposable
                 DataEnd = reader.Offset,
                 LiveBytes = _recovery is null ? 0 : _segments.Find(used => used.Id == listed.Segment)?.LiveBytes ?? 0,
             };
-            problem =
-                reader.FindAtLeast(next) is { } later && first is not null
-                    ? $"offset {reader.Offset}: {reader.Problem}, and batch {later.Sequence} at offset {later.Offset}"
-                : reader.IsTorn ? $"offset {reader.Offset}: torn ({reader.Problem})"
-                : null;
+            if (reader.FindAtLeast(next) is { } later && first is not null)
+            {
+                problem =
+                    $"offset {reader.Offset}: {reader.Problem}, and batch {later.Sequence} at offset {later.Offset}";
+            }
+            else if (reader.IsTorn)
+            {
+                problem = $"offset {reader.Offset}: torn ({reader.Problem})";
+            }
+            else
+            {
+                problem = null;
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

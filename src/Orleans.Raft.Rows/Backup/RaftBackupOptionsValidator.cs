@@ -52,13 +52,27 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
         ?? Outside(nameof(options.MaxHold), options.MaxHold, TimeSpan.FromMilliseconds(1), Second)
         ?? Outside(nameof(options.RetryTimeout), options.RetryTimeout, Second, TimeSpan.FromDays(1))
         ?? Outside(nameof(options.Timeout), options.Timeout, Second, TimeSpan.FromDays(30))
-        ?? (
-            options.Keep < 1 ? $"Keep is {options.Keep}, and must be at least 1."
-            : options.MaxAge <= TimeSpan.Zero ? $"MaxAge is {options.MaxAge}, and must be positive."
-            : options.Offset < TimeSpan.Zero || options.Offset >= options.Interval
-                ? $"Offset is {options.Offset}, and must be at least zero and less than Interval."
-            : null
-        );
+        ?? FindMistakeInRetention(options);
+
+    private static string? FindMistakeInRetention(RaftBackupOptions options)
+    {
+        if (options.Keep < 1)
+        {
+            return $"Keep is {options.Keep}, and must be at least 1.";
+        }
+
+        if (options.MaxAge <= TimeSpan.Zero)
+        {
+            return $"MaxAge is {options.MaxAge}, and must be positive.";
+        }
+
+        if (options.Offset < TimeSpan.Zero || options.Offset >= options.Interval)
+        {
+            return $"Offset is {options.Offset}, and must be at least zero and less than Interval.";
+        }
+
+        return null;
+    }
 
     private string? FindUnsaved(RaftBackupOptions options) =>
         options.Interval is not null
@@ -104,16 +118,30 @@ internal sealed class RaftBackupOptionsValidator(IServiceProvider services) : IC
             ),
         };
 
-    private static string? FindMistakeInKeys(RaftBackupOptions options) =>
-        options.Keys.Select(static key => BackupKeys.FindMistake(key.Key, key.Value)).OfType<string>().FirstOrDefault()
-            is { } mistake
-            ? $"Keys: {mistake}"
-        : options.EncryptWith is not { Length: > 0 } name
-            ? options.Keys.Count == 0 ? null
-                : $"Keys is set, but EncryptWith is not, so new backups would not be encrypted. Set {Section}:EncryptWith to a key's name."
-        : options.Keys.ContainsKey(name) ? null
-        : BackupKeys.IsName(name) ? $"EncryptWith is '{name}', and there is no such key. Set {Section}:Keys:{name}."
-        : $"EncryptWith must be the name of a key. The key itself belongs in {Section}:Keys:NAME.";
+    private static string? FindMistakeInKeys(RaftBackupOptions options)
+    {
+        var mistakes = options.Keys.Select(static key => BackupKeys.FindMistake(key.Key, key.Value));
+        if (mistakes.OfType<string>().FirstOrDefault() is { } mistake)
+        {
+            return $"Keys: {mistake}";
+        }
+
+        if (options.EncryptWith is not { Length: > 0 } name)
+        {
+            return options.Keys.Count == 0
+                ? null
+                : $"Keys is set, but EncryptWith is not, so new backups would not be encrypted. Set {Section}:EncryptWith to a key's name.";
+        }
+
+        if (options.Keys.ContainsKey(name))
+        {
+            return null;
+        }
+
+        return BackupKeys.IsName(name)
+            ? $"EncryptWith is '{name}', and there is no such key. Set {Section}:Keys:{name}."
+            : $"EncryptWith must be the name of a key. The key itself belongs in {Section}:Keys:NAME.";
+    }
 
     private static bool IsWithin(string inner, string outer)
     {

@@ -47,10 +47,16 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
             );
         }
 
-        var next =
-            decoded.Kind is Kind.Recovered ? Recover(rows, progress, decoded)
-            : decoded.Token == TokenOf(progress) ? Advance(rows, progress, decoded)
-            : null;
+        SplitProgress? next = null;
+        if (decoded.Kind is Kind.Recovered)
+        {
+            next = Recover(rows, progress, decoded);
+        }
+        else if (decoded.Token == TokenOf(progress))
+        {
+            next = Advance(rows, progress, decoded);
+        }
+
         if (next is not null)
         {
             next.Index = position.Index;

@@ -132,9 +132,17 @@ internal sealed class AgentCallFilter(TimeProvider time, CallMonitor monitor, IS
             return;
         }
 
-        await DeliverAsync(call, agent, () => grain is not null ? call.Invoke()
-            : error is null ? AnswerWithoutToken(call)
-            : Task.FromException(new RaftException($"{error}", error.Cause)));
+        await DeliverAsync(call, agent, () =>
+        {
+            if (grain is not null)
+            {
+                return call.Invoke();
+            }
+
+            return error is null
+                ? AnswerWithoutToken(call)
+                : Task.FromException(new RaftException($"{error}", error.Cause));
+        });
     }
 
     private async Task DeliverAsync(IOutgoingGrainCallContext call, PullingAgentContext agent, Func<Task> send)

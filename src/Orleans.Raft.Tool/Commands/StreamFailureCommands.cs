@@ -81,10 +81,20 @@ internal sealed class StreamFailureCommands
 
         foreach (var one in deliveries)
         {
-            var state =
-                one["parkedAt"] is not null ? $"parked at {one.Time("parkedAt")}"
-                : one.Is("isStuck") ? $"stuck since {one.Time("since")}"
-                : $"failing since {one.Time("since")}";
+            string state;
+            if (one["parkedAt"] is not null)
+            {
+                state = $"parked at {one.Time("parkedAt")}";
+            }
+            else if (one.Is("isStuck"))
+            {
+                state = $"stuck since {one.Time("since")}";
+            }
+            else
+            {
+                state = $"failing since {one.Time("since")}";
+            }
+
             session.Line($"{one.Text("id")}  {state}, {one.Text("attempts")} attempts");
             session.Line($"  stream      {one.Text("stream")} of {one.Text("provider")}");
             session.Line(

@@ -258,10 +258,20 @@ internal sealed partial class RaftSilo
             }
         }
 
-        var place =
-            _settings.IsInMemory ? "starts empty, in memory"
-            : _store.Identity.OpenCounter == 1 ? $"created {_settings.FullDirectory}, and starts empty"
-            : $"opened {_settings.FullDirectory}";
+        string place;
+        if (_settings.IsInMemory)
+        {
+            place = "starts empty, in memory";
+        }
+        else if (_store.Identity.OpenCounter == 1)
+        {
+            place = $"created {_settings.FullDirectory}, and starts empty";
+        }
+        else
+        {
+            place = $"opened {_settings.FullDirectory}";
+        }
+
         LogOpened(_settings.Logger, _settings.Silo, place, _store.Identity, Groups.Count, Groups.Replicas.Count());
         return null;
     }

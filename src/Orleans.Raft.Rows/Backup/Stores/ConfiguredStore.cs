@@ -51,11 +51,16 @@ internal sealed class ConfiguredStore(IServiceProvider services)
         }
 
         var section = backup!.GetSection(chosen);
-        var rival =
-            kinds is [_, var second] ? $"{backup.Path}:{second} is set"
-            : services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IRaftBackupSink))
-                ? $"an {nameof(IRaftBackupSink)} is registered in code"
-            : null;
+        string? rival = null;
+        if (kinds is [_, var second])
+        {
+            rival = $"{backup.Path}:{second} is set";
+        }
+        else if (services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(IRaftBackupSink)))
+        {
+            rival = $"an {nameof(IRaftBackupSink)} is registered in code";
+        }
+
         if (rival is not null)
         {
             throw new OrleansConfigurationException($"{section.Path} is set, and {rival}. Remove one of them.");

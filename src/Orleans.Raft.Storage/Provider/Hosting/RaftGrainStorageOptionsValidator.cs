@@ -111,11 +111,20 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
             Refuse($"{call} names '{move.OtherProvider}': {reason}");
         }
 
-        var excluded =
-            options.Indexes.Count > 0 ? nameof(options.Indexes)
-            : options.ChangeFeedProvider is not null ? nameof(options.ChangeFeedProvider)
-            : options.BackingStorageName is not null ? nameof(options.BackingStorageName)
-            : null;
+        string? excluded = null;
+        if (options.Indexes.Count > 0)
+        {
+            excluded = nameof(options.Indexes);
+        }
+        else if (options.ChangeFeedProvider is not null)
+        {
+            excluded = nameof(options.ChangeFeedProvider);
+        }
+        else if (options.BackingStorageName is not null)
+        {
+            excluded = nameof(options.BackingStorageName);
+        }
+
         if (excluded is not null)
         {
             Refuse($"{excluded} cannot be used with {call}. Set it only in deployments that declare no move");

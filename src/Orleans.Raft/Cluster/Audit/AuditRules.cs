@@ -108,12 +108,20 @@ internal static class AuditRules
         var strikes = before + (outvoted.Any(one => !marked.Contains(one.Id)) ? 1 : 0);
 
         // A replica that may be intact is not put into a quarantine that no rebuild would end.
-        var obstacle =
-            majority is null ? "no majority agrees"
-            : strikes > MaxStrikes
-                ? $"{MaxStrikes} rebuilds have not helped, so its state machine may not be deterministic"
-            : audit.MayBeHarmless && mode is not AutopilotMode.On ? "its snapshots may differ for equal states"
-            : null;
+        string? obstacle = null;
+        if (majority is null)
+        {
+            obstacle = "no majority agrees";
+        }
+        else if (strikes > MaxStrikes)
+        {
+            obstacle = $"{MaxStrikes} rebuilds have not helped, so its state machine may not be deterministic";
+        }
+        else if (audit.MayBeHarmless && mode is not AutopilotMode.On)
+        {
+            obstacle = "its snapshots may differ for equal states";
+        }
+
         if (obstacle is null)
         {
             return audit with

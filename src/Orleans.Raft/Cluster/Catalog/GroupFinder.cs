@@ -43,9 +43,14 @@ internal sealed class GroupFinder(RaftSiloSettings settings, GroupRegistry group
     public Task<GroupRuntime> FindAsync(RaftGroupId id, CancellationToken cancellationToken) =>
         WaitAsync(
             () =>
-                !groups.TryFind(id, out var group) ? ThrowIfNever(id)
-                : progress.IsAtFloor || id == CatalogGroups.MetaId ? group
-                : null,
+            {
+                if (!groups.TryFind(id, out var group))
+                {
+                    return ThrowIfNever(id);
+                }
+
+                return progress.IsAtFloor || id == CatalogGroups.MetaId ? group : null;
+            },
             id.Name,
             id.ToString(),
             cancellationToken

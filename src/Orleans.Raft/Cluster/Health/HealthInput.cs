@@ -137,13 +137,25 @@ internal sealed record HealthInput(ReplicaFindings Copies, IReadOnlyList<SiloHea
         return new(copies, [.. silos]) { Voters = voters };
 
         // Membership does not show a silo that waits for the membership table.
-        SiloState StateOf(string name, SiloState listed) =>
-            listed is SiloState.Joining or SiloState.Stopping ? listed
-            : copies.Answering.Contains(name) || (listed is SiloState.Live && !IsSilent(name)) ? SiloState.Live
-            : voters?.Find(name) is { IsRunning: true } && (!voters.HasMajority || listed is SiloState.Dead)
-                ? SiloState.Joining
-            : listed is SiloState.Dead ? listed
-            : SiloState.Suspect;
+        SiloState StateOf(string name, SiloState listed)
+        {
+            if (listed is SiloState.Joining or SiloState.Stopping)
+            {
+                return listed;
+            }
+
+            if (copies.Answering.Contains(name) || (listed is SiloState.Live && !IsSilent(name)))
+            {
+                return SiloState.Live;
+            }
+
+            if (voters?.Find(name) is { IsRunning: true } && (!voters.HasMajority || listed is SiloState.Dead))
+            {
+                return SiloState.Joining;
+            }
+
+            return listed is SiloState.Dead ? listed : SiloState.Suspect;
+        }
 
         bool IsSilent(string name) => copies.Silos.ContainsKey(name) || copies.Voters.Silent.Contains(name);
     }

@@ -36,13 +36,17 @@ internal static class Outages
             return absent.Length > 0 ? Remedies.StartSilos(string.Join(", ", absent)) : Remedies.Electing();
         }
 
-        return OfUnreached(findings, voters)
-            ?? OfCatalog(findings, voters)
-            ?? (
-                voters is { HasMajority: false } ? Remedies.MembershipLost()
-                : findings.IsCatalogStopped ? OfStuck(findings) ?? Remedies.Electing()
-                : null
-            );
+        if ((OfUnreached(findings, voters) ?? OfCatalog(findings, voters)) is { } remedy)
+        {
+            return remedy;
+        }
+
+        if (voters is { HasMajority: false })
+        {
+            return Remedies.MembershipLost();
+        }
+
+        return findings.IsCatalogStopped ? OfStuck(findings) ?? Remedies.Electing() : null;
     }
 
     /// <summary>The remedy for a catalog of whose silos no majority runs with its data; otherwise null.</summary>

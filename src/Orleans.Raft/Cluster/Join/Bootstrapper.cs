@@ -48,10 +48,20 @@ internal sealed class Bootstrapper
         _peers = peers;
         _directory = settings.DataDirectory;
         _choosesFounder = settings.IsInMemory && _initial.IsEmpty && _voters.IsEmpty;
-        var plan =
-            _choosesFounder ? $"{Format}\n{settings.ServiceId}\n\nmemory"
-            : _voters.IsEmpty ? $"{Format}\n{settings.ServiceId}\n{string.Join('\n', _initial)}"
-            : $"{Format}\n{settings.ServiceId}\nvoters\n{string.Join('\n', _voters).ToUpperInvariant()}";
+        string plan;
+        if (_choosesFounder)
+        {
+            plan = $"{Format}\n{settings.ServiceId}\n\nmemory";
+        }
+        else if (_voters.IsEmpty)
+        {
+            plan = $"{Format}\n{settings.ServiceId}\n{string.Join('\n', _initial)}";
+        }
+        else
+        {
+            plan = $"{Format}\n{settings.ServiceId}\nvoters\n{string.Join('\n', _voters).ToUpperInvariant()}";
+        }
+
         Plan = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(plan)).AsSpan(0, 16));
     }
 

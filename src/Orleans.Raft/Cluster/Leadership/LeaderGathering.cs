@@ -147,10 +147,19 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
             settings.LeaderBalancingInterval is null
             || (_placesGrains && channels.NetworkDelay.Places > 0)
             || (now < _busyUntil && groups.Replicas.Any(static replica => replica.ExceedsCache));
-        Stance =
-            needsSpread || now < _refusesUntil ? Gathering.Refused
-            : now < _busyUntil ? Gathering.Wanted
-            : Gathering.Accepted;
+        if (needsSpread || now < _refusesUntil)
+        {
+            Stance = Gathering.Refused;
+        }
+        else if (now < _busyUntil)
+        {
+            Stance = Gathering.Wanted;
+        }
+        else
+        {
+            Stance = Gathering.Accepted;
+        }
+
         if (IsOn)
         {
             _onUntil = now + SpreadingTime;

@@ -41,11 +41,16 @@ internal static partial class ClusterPlanner
         {
             SlotRule = SlotRule.Grain,
         };
-        var reason =
-            silos.Length == 0 ? $"none of the holders {string.Join(", ", holders)} runs"
-            : CatalogGroups.FindLeaderless(family, knows) is { IsEmpty: false } unaware
-                ? $"{string.Join(", ", unaware)} do not know them, or do not run"
-            : null;
+        string? reason = null;
+        if (silos.Length == 0)
+        {
+            reason = $"none of the holders {string.Join(", ", holders)} runs";
+        }
+        else if (CatalogGroups.FindLeaderless(family, knows) is { IsEmpty: false } unaware)
+        {
+            reason = $"{string.Join(", ", unaware)} do not know them, or do not run";
+        }
+
         return reason is null ? (family, null) : (null, reason);
     }
 

@@ -53,10 +53,19 @@ internal sealed class SplitPageSizer(int firstPageBytes, int maxPageBytes, TimeS
     /// <summary>Takes the time of a page that was as large as it could be, and the pacer's limit for the next.</summary>
     public void OnFullPage(TimeSpan took, int limitBytes)
     {
-        _fittingBytes =
-            took < QuickPage ? Doubled(PageBytes)
-            : took > SlowPage ? PageBytes / 2
-            : PageBytes;
+        if (took < QuickPage)
+        {
+            _fittingBytes = Doubled(PageBytes);
+        }
+        else if (took > SlowPage)
+        {
+            _fittingBytes = PageBytes / 2;
+        }
+        else
+        {
+            _fittingBytes = PageBytes;
+        }
+
         _limitBytes = limitBytes;
     }
 

@@ -77,12 +77,14 @@ internal sealed partial class OrleansPorts(PortHandshake handshake, TimeProvider
                 return;
             }
 
-            secured =
-                isTls ? await handshake.AcceptAsync(inner, port, limit.Token)
-                : _state.Allows(port is PortKind.Silo, Protection.Plain) ? null
-                : throw new AuthenticationException(
+            if (!isTls && !_state.Allows(port is PortKind.Silo, Protection.Plain))
+            {
+                throw new AuthenticationException(
                     "It speaks plainly. It needs the secret or a certificate, and 0.7.0 or later."
                 );
+            }
+
+            secured = isTls ? await handshake.AcceptAsync(inner, port, limit.Token) : null;
         }
         catch (Exception failure)
         {

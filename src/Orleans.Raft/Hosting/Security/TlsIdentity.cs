@@ -55,17 +55,32 @@ internal sealed record TlsIdentity(
     )
     {
         var subject = $"The certificate '{own.Subject}' in {place}";
-        var fault =
-            now > own.NotAfter ? $"expired at {CertificateAuthorities.Show(own.NotAfter)}"
-            : now < own.NotBefore ? $"is not valid before {CertificateAuthorities.Show(own.NotBefore)}"
-            : PeerCertificateRoles.Lacks(own, CertificateAuthorities.ClientUsage)
-                ? "lacks the usage clientAuth, which it needs to open connections"
-            : own
+        string? fault = null;
+        if (now > own.NotAfter)
+        {
+            fault = $"expired at {CertificateAuthorities.Show(own.NotAfter)}";
+        }
+        else if (now < own.NotBefore)
+        {
+            fault = $"is not valid before {CertificateAuthorities.Show(own.NotBefore)}";
+        }
+        else if (PeerCertificateRoles.Lacks(own, CertificateAuthorities.ClientUsage))
+        {
+            fault = "lacks the usage clientAuth, which it needs to open connections";
+        }
+        else if (
+            own
                 .Extensions.OfType<X509KeyUsageExtension>()
                 .Any(static one => !one.KeyUsages.HasFlag(X509KeyUsageFlags.DigitalSignature))
-                ? "lacks the usage digitalSignature"
-            : isSilo ? new PeerCertificateRoles(options).WhyNoSilo(own)
-            : null;
+        )
+        {
+            fault = "lacks the usage digitalSignature";
+        }
+        else if (isSilo)
+        {
+            fault = new PeerCertificateRoles(options).WhyNoSilo(own);
+        }
+
         if (fault is not null)
         {
             throw new InvalidDataException($"{subject} {fault}.");

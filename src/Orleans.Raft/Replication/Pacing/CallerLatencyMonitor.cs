@@ -86,13 +86,16 @@ internal sealed class CallerLatencyMonitor(TimeSpan began)
         }
         else
         {
-            var wanted =
-                _restraint
-                + (
-                    isOverloaded ? 2
-                    : _probed.Count == 0 ? 0
-                    : ChangeFor(window, _usual)
-                );
+            var wanted = _restraint;
+            if (isOverloaded)
+            {
+                wanted += 2;
+            }
+            else if (_probed.Count > 0)
+            {
+                wanted += ChangeFor(window, _usual);
+            }
+
             _age = wanted >= SiloLoad.MostRestraint ? ProbeAge : Math.Min(_age + 1, ProbeAge);
             _restraint = Math.Clamp(wanted, 0, SiloLoad.MostRestraint - 1);
             _isProbing = _age == ProbeAge;

@@ -217,15 +217,30 @@ internal sealed partial class Replica
         _state.IsProjected && IsApplyWaiting && _context.Clock.Now - _applyingSince > Silo.StallLimit;
 
     // A leader that is held up takes no more commands, so its lag does not show it. Read from any thread.
-    private string? WhyStalled =>
-        WhyNotServing
-        ?? (
-            IsBackingStuck ? $"is blocked by its backing storage: {_state.Refusal ?? "it does not answer"}"
-            : StoreWait(_context.Clock.Now) > 5 * Silo.StallLimit ? "is blocked by its silo's state store"
-            : _state.IsFetching
+    private string? WhyStalled
+    {
+        get
+        {
+            if (WhyNotServing is { } reason)
+            {
+                return reason;
+            }
+
+            if (IsBackingStuck)
+            {
+                return $"is blocked by its backing storage: {_state.Refusal ?? "it does not answer"}";
+            }
+
+            if (StoreWait(_context.Clock.Now) > 5 * Silo.StallLimit)
+            {
+                return "is blocked by its silo's state store";
+            }
+
+            return _state.IsFetching
                 ? $"is no full copy: {_state.Refusal ?? "it fetches the payloads that it lacks from the other replicas"}"
-            : null
-        );
+                : null;
+        }
+    }
 
     private ReplicaReport Report()
     {

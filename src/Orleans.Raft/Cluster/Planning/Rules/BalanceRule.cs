@@ -127,14 +127,20 @@ internal static class BalanceRule
             var most = holders.Max(Load);
             foreach (var silo in holders.Where(silo => Load(silo) <= most - 2))
             {
-                var obstacle =
-                    !silo.CanRun(groups[0])
-                        ? $"{silo.Name} gets no replicas of {name}, because it is not configured with it"
-                    : !silo.IsSettled
-                        ? $"{silo.Name} gets its share of replicas after it has run for RaftOptions.SettleTime"
-                    : !groups.Any(group => !group.IsOn(silo) && silo.HasRoom(group, PlannedSilo.Comfortable))
-                        ? $"{silo.Name} gets no further replicas, because its disk would be more than 80 % full"
-                    : null;
+                string? obstacle = null;
+                if (!silo.CanRun(groups[0]))
+                {
+                    obstacle = $"{silo.Name} gets no replicas of {name}, because it is not configured with it";
+                }
+                else if (!silo.IsSettled)
+                {
+                    obstacle = $"{silo.Name} gets its share of replicas after it has run for RaftOptions.SettleTime";
+                }
+                else if (!groups.Any(group => !group.IsOn(silo) && silo.HasRoom(group, PlannedSilo.Comfortable)))
+                {
+                    obstacle = $"{silo.Name} gets no further replicas, because its disk would be more than 80 % full";
+                }
+
                 if (obstacle is not null)
                 {
                     draft.Hinder(obstacle);

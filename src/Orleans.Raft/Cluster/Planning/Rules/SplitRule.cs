@@ -207,12 +207,16 @@ internal static class SplitRule
 
         // Loops that wait for one disk or one lock stay busy after any split, so the number of cores is a limit too.
         var holders = Array.FindAll(draft.Silos, static silo => silo is { IsHolder: true, IsSettled: true });
-        var taker =
-            !busy.IsStarved && leader.LoadOf(group.Family) < ReplicasPerProcessor * facts.Processors
-                ? $"{leader.Name} has a core to spare"
-            : groups < holders.Length && Array.Find(holders, CouldTakeHalf) is { } other
-                ? $"{other.Name} could take a half"
-            : null;
+        string? taker = null;
+        if (!busy.IsStarved && leader.LoadOf(group.Family) < ReplicasPerProcessor * facts.Processors)
+        {
+            taker = $"{leader.Name} has a core to spare";
+        }
+        else if (groups < holders.Length && Array.Find(holders, CouldTakeHalf) is { } other)
+        {
+            taker = $"{other.Name} could take a half";
+        }
+
         return taker is null
             ? null
             : $"its leader has been busy for {busy.Percent} % of the last {busy.Seconds} s, and {taker}";
