@@ -63,8 +63,8 @@ public sealed class RaftBackupOptions
 
     /// <summary>
     /// The longest time for which leaders hold writes in one attempt to fix a backup's moment, from 1 ms to 1 s. The
-    /// default is 1 s. It is an upper limit: the first attempt gives up after 50 ms, or after this time if it is shorter.
-    /// Each attempt that runs out of time is followed by one that allows four times as long, up to this limit.
+    /// default is 1 s. It is an upper limit: the first attempt gives up after 50 ms, or after this time if it is
+    /// shorter. Each attempt that runs out of time is followed by one that allows four times as long, up to this limit.
     /// </summary>
     public TimeSpan MaxHold { get; set; } = TimeSpan.FromSeconds(1);
 

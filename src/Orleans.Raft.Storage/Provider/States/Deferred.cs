@@ -5,9 +5,9 @@ using Orleans.Raft.Hosting;
 namespace Orleans.Raft.Storage.States;
 
 /// <summary>
-/// A constructor's parameter for a service that is created at its first use, and not with the part that needs it. A silo
-/// creates its lifecycle participants first of all, when some services can't be created yet, and some depend on the part
-/// itself.
+/// A constructor's parameter for a service that is created at its first use, and not with the part that needs it. A
+/// silo creates its lifecycle participants first of all, when some services can't be created yet, and some depend on
+/// the part itself.
 /// </summary>
 internal sealed class Deferred<T>(IServiceProvider services)
     where T : class

@@ -4,8 +4,8 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// What keeps a silo's replicas from leaving (docs/safety/liveness.md#drains). A replica leaves only when its successor
-/// and a majority of the replicas that stay answer. They don't if their silo is down, or if the silo runs and its report
-/// shows that the replica has stopped.
+/// and a majority of the replicas that stay answer. They don't if their silo is down, or if the silo runs and its
+/// report shows that the replica has stopped.
 /// </summary>
 /// <param name="isDown">Whether a silo is down.</param>
 internal sealed class DrainObstacles(Func<string, bool> isDown)

@@ -163,7 +163,8 @@ internal sealed partial class Replica
         var step = MembershipPlanner.Next(Node.Status(), placement, partial);
         if (_isAsleep && !step.IsDone && Node.Role == RaftRole.Leader)
         {
-            // That step counts on answers from before the sleep, which waking discards (docs/safety/liveness.md#drains).
+            // That step counts on answers from before the sleep. Waking discards them
+            // (docs/safety/liveness.md#drains).
             WakeUp(isLeaderLost: false);
             step = MembershipPlanner.Next(Node.Status(), placement, partial);
         }
