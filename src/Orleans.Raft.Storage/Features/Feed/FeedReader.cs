@@ -130,7 +130,7 @@ internal sealed class FeedReader(
                     Position = before.End,
                     ListedUntil = ByteString.Empty,
                 };
-        next.Witness = before.Witness;
+        next.SeenTail = before.LatestTail;
         step.Part = next;
         step.HasMore = isListing || before.HasMore;
         if (!isListing && before.Keys.Count == 0)
@@ -142,7 +142,7 @@ internal sealed class FeedReader(
         var listed = isListing ? await ListAsync(group, step, cancellationToken) : null;
         var isWhole = isListing || await ReadAsync(before.Keys, step, cancellationToken);
 
-        // The states may be newer than the first answer (docs/safety/data.md#feed-witnesses).
+        // The states may be newer than the first answer (docs/safety/data.md#feed-tails).
         var (_, after) = await AskAsync(owners, step, count: 0, cancellationToken);
         if (after is null)
         {
@@ -156,7 +156,7 @@ internal sealed class FeedReader(
             return step;
         }
 
-        next.Witness = after.Witness;
+        next.SeenTail = after.LatestTail;
         Advance(step, listed, before, isWhole);
         return step;
     }

@@ -24,7 +24,7 @@ namespace Orleans.Raft.Storage.Feed;
 /// <para>
 /// A <b>sweep</b> deletes the rows that are older than the retention, and raises the <b>floor</b>. A consumer below the
 /// floor is too late. The <b>tail</b> of each term tells how far its changes go. A consumer keeps the latest tail that
-/// it has seen as a <b>witness</b>, and a group that was recovered from an older replica does not have that.
+/// it has seen, and a group that was recovered from an older replica does not have that.
 /// </para>
 /// </remarks>
 internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) : IMessageHandler, IWriteEffect
@@ -127,7 +127,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
         {
             { Kind: Kind.Read, Part: not null } request => Encode(rows.AtOneMoment(now => Read(now, request))),
             { Kind: Kind.Sweep } request => HeadOf(rows.Get(HeadKey)) is { } head
-            && IsDue(head, rows.AtOneMoment(LatestTail), request)
+            && IsDue(head, rows.AtOneMoment(LatestTailOf), request)
                 ? [Tag]
                 : [],
             _ => null,
@@ -149,7 +149,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
         rows.Scan(Tails.From, Tails.To, int.MaxValue, long.MaxValue)
             .ConvertAll(static row => FeedTail.Parser.ParseFrom(row.Value));
 
-    private static FeedTail? LatestTail(GenerationRows rows) =>
+    private static FeedTail? LatestTailOf(GenerationRows rows) =>
         rows.ScanBackward(Tails.From, Tails.To)
             .Select(static row => FeedTail.Parser.ParseFrom(row.Value))
             .FirstOrDefault();
@@ -167,11 +167,11 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
     private static bool Continues(GenerationRows rows, FeedHead head, FeedPart part) =>
         head.Id == part.Id
         && !IsBefore(part.Position, head.Floor)
-        && part.Witness is { } witness
-        && rows.Get([TailPrefix, .. witness.Term.Span]) is { } row
+        && part.SeenTail is { } seen
+        && rows.Get([TailPrefix, .. seen.Term.Span]) is { } row
         && FeedTail.Parser.ParseFrom(row) is var tail
-        && tail.Run == witness.Run
-        && !IsBefore(tail.Last, witness.Last);
+        && tail.Run == seen.Run
+        && !IsBefore(tail.Last, seen.Last);
 
     // A batch puts the place of a write above the 20 bits that count an entry's commands.
     private ByteString PositionAt(long index, int offset)
@@ -238,7 +238,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
         {
             Id = head.Id,
             RenewedAt = head.RenewedAt,
-            Witness = tail,
+            LatestTail = tail,
             End = LaterOf(tail.Last, head.Floor),
         };
     }
@@ -273,7 +273,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
         {
             Id = head.Id,
             RenewedAt = head.RenewedAt,
-            Witness = LatestTail(rows),
+            LatestTail = LatestTailOf(rows),
             End = request.Part.Position,
         };
         var passed = 0;
@@ -294,7 +294,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
             }
         }
 
-        answer.End = LaterOf(answer.End, answer.Witness!.Last);
+        answer.End = LaterOf(answer.End, answer.LatestTail!.Last);
         return answer;
     }
 
