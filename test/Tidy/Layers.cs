@@ -110,8 +110,13 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             $"{Storage}.Migration {Storage}.Provider",
             $"{OnRows} StreamInternals States Indexes"
         ),
-        new("Releases", $"{Storage}/Features/Releases", $"{Storage}.Releases", $"{OnRows} States Indexes Migration"),
         new("Feed", $"{Storage}/Features/Feed", $"{Storage}.Feed", $"{OnRows} States Indexes Migration"),
+        new(
+            "Releases",
+            $"{Storage}/Features/Releases",
+            $"{Storage}.Releases",
+            $"{OnRows} States Indexes Migration Feed"
+        ),
         new(
             "Erasure",
             $"{Storage}/Features/Erasure",

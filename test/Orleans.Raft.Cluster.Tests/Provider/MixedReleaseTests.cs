@@ -216,6 +216,15 @@ public sealed class MixedReleaseTests : ReleaseScene
         Assert.Equal(Many, await CountAsync(2, euros));
         Assert.Equal(Many, await Until.AsyncTrue(() => CountAsync(1, cents), static _ => true));
 
+        await Until.AsyncTrue(HistoryAsync, static found => found.History.Cursors is not null);
+
+        // A silo of 0.7.0 would define this.
+        var groups = Silos[0].GetRequiredKeyedService<IndexGroups>(Provider);
+        var states = (await groups.FindAsync("amount", 1, default))[0].States;
+        var helper = new StoredIndex(states, "witness:amount", 1, [0]);
+        var define = new IndexCommand(IndexCommandKind.Define, helper.Id, helper.Encode());
+        await groups.AskAllAsync(group => IndexGroups.ProposeAsync(group, define, default), default);
+
         await PayInAsync<PurseClass>(1);
         await Assert.ThrowsAsync<RaftIndexNotReadyException>(() => CountAsync(2, euros));
         await PayInAsync<PurseClass>(2, key: 2);
@@ -224,7 +233,8 @@ public sealed class MixedReleaseTests : ReleaseScene
         // No further silo starts, which could notice that the deployment has ended.
         await Silos.StopAsync(1);
         Assert.Equal(Many, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
-        await EndsDisputeAsync();
+        await Until.AsyncTrue(HistoryAsync, static found => found.History is { Selectors.Length: 1, Cursors: null });
+        await Until.AsyncTrue(() => groups.FindAsync(helper.Name, 1, default), static helpers => helpers is []);
     }
 
     [Fact]
@@ -258,15 +268,6 @@ public sealed class MixedReleaseTests : ReleaseScene
         Parallel.ForAsync(0, Many, new ParallelOptions { MaxDegreeOfParallelism = 64 }, async (key, _) =>
             await PayInAsync<PurseClass>(silo, key, cents: 0)
         );
-
-    private async Task EndsDisputeAsync()
-    {
-        await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 1);
-        await Until.AsyncTrue(
-            () => Silos[0].GetRequiredKeyedService<IndexGroups>(Provider).FindAsync("witness:amount", 1, default),
-            static witnesses => witnesses is []
-        );
-    }
 
     private async Task<long> CountAsync(int silo, RaftIndex<PurseClass> index) =>
         await Silos[silo].GetRequiredKeyedService<IRaftStorageCatalog>(Provider).Query(index).Equal(0).CountAsync();

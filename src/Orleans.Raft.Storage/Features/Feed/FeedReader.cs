@@ -31,6 +31,27 @@ internal sealed class FeedReader(
 
     private static int PartKeys => Platform.Current.Limit(256);
 
+    /// <summary>Makes a group record its changes, or go on with that.</summary>
+    public static async Task<FeedAnswer> StartAsync(
+        IRaftGroup group,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
+    {
+        var id = BitConverter.ToUInt64(Platform.Current.NewGuid().ToByteArray()) | 1;
+        var start = new FeedRequest
+        {
+            Kind = Kind.Start,
+            Id = id,
+            Now = time.GetUtcNow().UtcTicks,
+        };
+        return FeedRows.DecodeAnswer(group.Id, await group.ProposeAsync(FeedRows.Encode(start), cancellationToken));
+    }
+
+    /// <summary>Whether a consumer should ask for the recording again, which otherwise ends.</summary>
+    public static bool NeedsRenewal(FeedAnswer answer, TimeSpan retention, TimeProvider time) =>
+        Math.Abs(time.GetUtcNow().UtcTicks - answer.RenewedAt) > retention.Ticks / 4;
+
     /// <summary>The reader of one state of a grain type.</summary>
     public FeedReader Only(GrainType type, string stateName) =>
         new(router, states, retention, time, RecordKey.Create(new GrainId(type, default), stateName));
@@ -193,7 +214,7 @@ internal sealed class FeedReader(
             var query = FeedRows.Encode(new FeedRequest { Part = part, Count = count });
             var answer =
                 part.Id == 0
-                    ? await StartAsync(group, cancellationToken)
+                    ? await StartAsync(group, time, cancellationToken)
                     : FeedRows.DecodeAnswer(group.Id, await group.ReadAsync(query, Current, cancellationToken));
             if (answer.IsMoving)
             {
@@ -219,25 +240,13 @@ internal sealed class FeedReader(
                 part.Last = answer.Last;
             }
 
-            if (Math.Abs(time.GetUtcNow().UtcTicks - answer.RenewedAt) > retention.Ticks / 4)
+            if (NeedsRenewal(answer, retention, time))
             {
-                await StartAsync(group, cancellationToken);
+                await StartAsync(group, time, cancellationToken);
             }
 
             return (group, answer);
         }
-    }
-
-    private async Task<FeedAnswer> StartAsync(IRaftGroup group, CancellationToken cancellationToken)
-    {
-        var id = BitConverter.ToUInt64(Platform.Current.NewGuid().ToByteArray()) | 1;
-        var start = new FeedRequest
-        {
-            Kind = Kind.Start,
-            Id = id,
-            Now = time.GetUtcNow().UtcTicks,
-        };
-        return FeedRows.DecodeAnswer(group.Id, await group.ProposeAsync(FeedRows.Encode(start), cancellationToken));
     }
 
     private async Task<GrainPage> ListAsync(IRaftGroup group, Step step, CancellationToken cancellationToken)

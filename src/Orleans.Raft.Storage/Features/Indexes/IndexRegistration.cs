@@ -99,6 +99,7 @@ internal static class IndexRegistration
             parts.Own<IndexGroups>(),
             parts.Own<LocalIndexes>(),
             group => builder?.Watch(group),
+            token => new Releases.HistoryStore(parts.Router).ChangeAsync(static one => one.AfterRebuild(), token),
             peers,
             parts.Silo
         );

@@ -20,6 +20,8 @@ internal interface IReleaseOptions
     ISet<string> AcceptStateLoss { get; }
 
     RaftMove? Move { get; }
+
+    TimeSpan ChangeRetention { get; }
 }
 
 /// <summary>How this release relates to a <see cref="ReleaseHistory"/>.</summary>

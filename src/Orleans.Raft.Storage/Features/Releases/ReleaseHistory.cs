@@ -109,6 +109,12 @@ internal sealed record ReleaseHistory(KindHistory[] Kinds)
     /// <summary>What <see cref="SelectorCheck"/> has recorded; null for nothing.</summary>
     public string[]? Selectors { get; init; }
 
+    /// <summary>Changes whenever an index is told to build again.</summary>
+    public Guid? LastRebuild { get; init; }
+
+    /// <summary>The cursors that a <see cref="SelectorComparison"/> has shared, by their stamps.</summary>
+    public Dictionary<string, byte[]>? Cursors { get; init; }
+
     /// <summary>The latest last.</summary>
     public SiloRelease[]? Releases { get; init; }
 
@@ -159,6 +165,10 @@ internal sealed record ReleaseHistory(KindHistory[] Kinds)
         var all = writers.ToHashSet();
         return all.SetEquals(AllWriters) ? this : this with { Writers = [.. all] };
     }
+
+    /// <summary>The history in which no earlier comparison of an index counts; this very object if there is none.</summary>
+    public ReleaseHistory AfterRebuild() =>
+        Selectors is null ? this : this with { LastRebuild = Platform.Current.NewGuid(), Cursors = null };
 
     public SiloRelease? ReleaseOf(string silo) => Releases?.FirstOrDefault(one => one.Silos.Contains(silo));
 

@@ -20,7 +20,7 @@ namespace Orleans.Raft.Storage.Releases;
 /// </para>
 /// <para>
 /// The old silos write on after that, perhaps a state on which the two differ. So the history keeps both hashes, and
-/// the index is <em>disputed</em>. Each query of it compares the states that a <see cref="WitnessIndex"/> lists as
+/// the index is <em>disputed</em>. Each query of it lets a <see cref="SelectorComparison"/> look at the states that were
 /// written since, and fails if one differs. When the other code has stopped, a last comparison of all states ends the
 /// dispute, and has the index built again if need be.
 /// </para>
@@ -80,7 +80,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
                 if (
                     !isRunning
                     && !_verified.Contains(index)
-                    && await VerifyAsync(Disputes[index.Id], known, cancellationToken) is { } grain
+                    && await VerifyAsync(Disputes[index.Id], check.History, cancellationToken) is { } grain
                 )
                 {
                     check.Refusals.Add(Explain(index, grain));
@@ -145,7 +145,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         }
     }
 
-    /// <summary>Keeps the witnesses' lists short, and ends the disputes whose other code has stopped.</summary>
+    /// <summary>Keeps the comparisons up to date, and ends the disputes whose other code has stopped.</summary>
     public Task WatchAsync(CancellationToken stopping) =>
         Task.WhenAll(
             Disputes.Values.Select(dispute =>
@@ -202,7 +202,8 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     {
         var serializers = services.GetRequiredKeyedService<StateSerializers>(provider);
         var keys = new StoredKeys(own.Key, Groups, serializers, () => LogVerifying(provider, own.Key.Stored.Name));
-        return new(own.Key, own.Value, keys, new(own.Key, own.Value, Groups, keys));
+        var retention = services.GetRequiredKeyedService<Release>(provider).Options.ChangeRetention;
+        return new(own.Key, own.Value, keys, new(own.Key, own.Value, Groups, keys, retention));
     }
 
     private IEnumerable<LocalIndex> ChangedIn(ReleaseHistory history) =>
@@ -251,26 +252,23 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         from code in other.Selectors ?? []
         select code;
 
-    // If the index will be disputed, the witness keeps the result. It can't get past a build or a pending state.
-    private async Task<GrainId?> VerifyAsync(Dispute dispute, string[] known, CancellationToken cancellationToken)
+    // If the index will be disputed, the cursors keep the result. They can't get past a build.
+    private static async Task<GrainId?> VerifyAsync(
+        Dispute dispute,
+        ReleaseHistory history,
+        CancellationToken cancellationToken
+    )
     {
-        if (OthersThan(dispute.Code, known) is [])
+        if (OthersThan(dispute.Code, history.Selectors ?? []) is not [])
         {
-            return await dispute.Keys.FindDifferentAsync(cancellationToken);
+            var found = await dispute.Comparison.CompareAsync(history, cancellationToken);
+            if (found.Incomplete is null)
+            {
+                return found.Different;
+            }
         }
 
-        var found = await dispute.Witness.CompareAsync(mayDefine: true, cancellationToken);
-        var different = found.Incomplete is null
-            ? found.Different
-            : await dispute.Keys.FindDifferentAsync(cancellationToken);
-        if (different is not null)
-        {
-            await dispute
-                .Witness.DropAsync(ofAnyCode: false, RaftReadOptions.Linearizable, cancellationToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
-        return different;
+        return await dispute.Keys.FindDifferentAsync(cancellationToken);
     }
 
     // A comparison must begin after the query that it serves. All that come while one runs share the next.
@@ -302,17 +300,8 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     // Each of its requests has a time limit.
     private async Task<Compared> CompareAsync(Dispute dispute)
     {
-        var none = CancellationToken.None;
-        if (await ReadDisputeAsync(dispute, none) is null)
-        {
-            return Compared.Same;
-        }
-
-        // Another silo may just have ended the dispute, and dropped the witness.
-        var found = await dispute.Witness.CompareAsync(mayDefine: false, none);
-        return !found.LacksWitness ? found
-            : await ReadDisputeAsync(dispute, none) is null ? Compared.Same
-            : await dispute.Witness.CompareAsync(mayDefine: true, none);
+        var history = await ReadDisputeAsync(dispute, CancellationToken.None);
+        return history is null ? Compared.Same : await dispute.Comparison.CompareAsync(history, CancellationToken.None);
     }
 
     // The history, or null if the index is not disputed.
@@ -324,7 +313,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         var known = history.Selectors ?? [];
         if (OthersThan(dispute.Code, known) is not [])
         {
-            dispute.MayHaveWitness = true;
+            dispute.NeedsCleanup = true;
             return history;
         }
 
@@ -334,28 +323,40 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
     private async Task LookAsync(Dispute dispute, CancellationToken stopping)
     {
-        var isDisputed = !dispute.IsSettled && !await TryEndAsync(dispute, stopping);
-        if (isDisputed && await dispute.Witness.HasWorkAsync(stopping))
+        var history = dispute.IsSettled ? null : await ReadDisputeAsync(dispute, stopping);
+        if (history is not null && !await TryEndAsync(dispute, history, stopping))
         {
-            await CompareSoonAsync(dispute).WaitAsync(stopping);
+            await KeepUpAsync(dispute, history, stopping);
         }
-        else if (dispute is { IsSettled: true, MayHaveWitness: true })
+        else if (dispute is { IsSettled: true, NeedsCleanup: true })
         {
-            // A comparison that is still running could define another.
+            // A comparison that is still running could leave another cursor.
             await ((Task)dispute.Last).WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await dispute.Witness.DropAsync(ofAnyCode: true, RaftReadOptions.Local, stopping);
-            dispute.MayHaveWitness = false;
+            dispute.Comparison.Forget();
+            await Groups.DropHelpersAsync(dispute.Index.Stored, stopping);
+            dispute.NeedsCleanup = false;
         }
     }
 
-    // False if other code still runs. Queries go on with the witness meanwhile.
-    private async Task<bool> TryEndAsync(Dispute dispute, CancellationToken stopping)
+    private async Task KeepUpAsync(Dispute dispute, ReleaseHistory history, CancellationToken stopping)
     {
-        if (await ReadDisputeAsync(dispute, stopping) is not { } history)
+        if (await dispute.Comparison.HasWorkAsync(history, stopping))
         {
-            return true;
+            await CompareSoonAsync(dispute).WaitAsync(stopping);
         }
 
+        if (!ReferenceEquals(Share(history), history))
+        {
+            await Store.ChangeAsync(Share, stopping);
+        }
+
+        ReleaseHistory Share(ReleaseHistory now) =>
+            OthersThan(dispute.Code, now.Selectors ?? []) is [] ? now : dispute.Comparison.ShareIn(now);
+    }
+
+    // False if other code still runs. Queries go on with their comparisons meanwhile.
+    private async Task<bool> TryEndAsync(Dispute dispute, ReleaseHistory history, CancellationToken stopping)
+    {
         var others = OthersThan(dispute.Code, history.Selectors ?? []);
         if (others.Intersect(InUse(history)).Any())
         {
@@ -386,6 +387,9 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
                 now with
                 {
                     Selectors = [.. (now.Selectors ?? []).Union([dispute.Code]).Except(others.Except(InUse(now)))],
+
+                    // The silos share those of other disputes again.
+                    Cursors = null,
                 },
             stopping
         );
@@ -413,7 +417,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     [LoggerMessage(EventId = 11, Message = "Raft grain storage '{Name}': the selectors will be compared later.")]
     private partial void LogPostponed(LogLevel level, Exception exception, string name);
 
-    private sealed class Dispute(LocalIndex index, string code, StoredKeys keys, WitnessIndex witness)
+    private sealed class Dispute(LocalIndex index, string code, StoredKeys keys, SelectorComparison comparison)
     {
         private int _notices = 1;
 
@@ -423,7 +427,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
         public StoredKeys Keys => keys;
 
-        public WitnessIndex Witness => witness;
+        public SelectorComparison Comparison => comparison;
 
         /// <summary>Counts the reasons to read the history. The start of this silo is the first.</summary>
         public int Notices => Volatile.Read(ref _notices);
@@ -433,8 +437,8 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
         public bool IsSettled => Settled == Notices;
 
-        /// <summary>True at the start, since a silo that was killed during its own start may have left one.</summary>
-        public bool MayHaveWitness { get; set; } = true;
+        /// <summary>Whether a dispute may have left something. One may have ended before this silo started.</summary>
+        public bool NeedsCleanup { get; set; } = true;
 
         /// <summary>The comparison that has begun last, or that waits for the running one.</summary>
         public Task<Compared> Last { get; set; } = Task.FromResult(Compared.Same);

@@ -104,6 +104,13 @@ internal sealed class IndexGroups(string provider, GroupRouter router, StateReco
         return page;
     }
 
+    /// <summary>Deletes the helper indexes that silos of 0.7.0 have left. It wakes no group that has none.</summary>
+    public Task DropHelpersAsync(StoredIndex index, CancellationToken cancellationToken) =>
+        AskAllAsync(
+            group => DropAllAsync(group, other => other.IsHelperOf(index), cancellationToken, RaftReadOptions.Local),
+            cancellationToken
+        );
+
     /// <summary>Whether no group may have an index yet (docs/safety/indexes.md#included-values).</summary>
     public bool WaitsForUpgrade(StoredIndex index) => index.IncludesValues && !HasAggregates;
 

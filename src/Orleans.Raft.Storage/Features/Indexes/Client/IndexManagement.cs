@@ -8,6 +8,7 @@ internal sealed class IndexManagement(
     IndexGroups groups,
     LocalIndexes indexes,
     Action<RaftGroupId> needsBuilder,
+    Func<CancellationToken, Task> recordRebuild,
     IndexPeers? peers,
     IServiceProvider services
 ) : IRaftIndexManagement
@@ -110,6 +111,9 @@ internal sealed class IndexManagement(
             throw groups.NoSuchIndex(name, version);
         }
 
+        // The builder may have other selectors, and the feed does not name the states whose index keys it changes. The
+        // first record is for a call that fails halfway, and the second for a comparison that runs meanwhile.
+        await recordRebuild(cancellationToken);
         foreach (var index in stored.Where(index => local is null || index.Id == local.Id))
         {
             var answers = await groups.AskAllAsync(
@@ -118,6 +122,8 @@ internal sealed class IndexManagement(
             );
             answers.ForEach(answer => needsBuilder(answer.Group.Id));
         }
+
+        await recordRebuild(cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -153,7 +159,7 @@ internal sealed class IndexManagement(
                 + "declaration from all silos, and then drop the index."
         );
 
-    // The builder may have other selectors, and no witness learns of the index keys that it sends.
+    // A silo of 0.7.0 compares all states again only if its helper index is gone.
     private static async Task<IndexPage> RebuildAsync(
         IRaftGroup group,
         StoredIndex index,
@@ -161,7 +167,7 @@ internal sealed class IndexManagement(
     )
     {
         var page = await IndexGroups.ProposeAsync(group, new(IndexCommandKind.Rebuild, index.Id), cancellationToken);
-        await IndexGroups.DropAllAsync(group, other => other.IsWitnessOf(index), cancellationToken);
+        await IndexGroups.DropAllAsync(group, other => other.IsHelperOf(index), cancellationToken);
         return page;
     }
 
@@ -171,7 +177,7 @@ internal sealed class IndexManagement(
         CancellationToken cancellationToken
     )
     {
-        await IndexGroups.DropAllAsync(group, other => other.IsWitnessOf(index), cancellationToken);
+        await IndexGroups.DropAllAsync(group, other => other.IsHelperOf(index), cancellationToken);
         var page = await IndexGroups.DropAsync(group, index, cancellationToken);
         return page.Index is null ? page : throw StillDeclared(index.Name, index.Version, "Another silo");
     }

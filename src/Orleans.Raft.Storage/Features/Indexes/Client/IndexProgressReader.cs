@@ -20,7 +20,7 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
         var all = indexes
             .All.Select(static local => local.Stored)
             .Concat(answers.SelectMany(static answer => answer.Page.Indexes))
-            .Where(static index => !index.IsWitness)
+            .Where(static index => !index.IsHelper)
             .DistinctBy(static index => index.Id)
             .OrderBy(static index => index.Name, StringComparer.Ordinal)
             .ThenBy(static index => index.Version);

@@ -23,12 +23,6 @@ internal sealed class LocalIndex(DeclaredIndex declared)
 
     public ulong Id => Stored.Id;
 
-    /// <summary>
-    /// The ids of the witnesses that list what other selectors write (docs/safety/indexes.md#selectors). A write that
-    /// does not name one only causes a needless comparison.
-    /// </summary>
-    public ulong[] Witnesses { get; set; } = [];
-
     /// <summary>Runs the selectors on a stored state.</summary>
     /// <returns>Its index keys, or <see cref="IndexKeyList.Failed"/> and the reason.</returns>
     public (IndexKeyList IndexKeys, RaftException? Failure) Evaluate(RaftStateRecord record)
@@ -143,7 +137,6 @@ internal sealed class LocalIndexes
             if (!index.Stored.IsOfWriteTime && indexKeys.Length + StateIndexKeys.SizeOf(list) <= MaxCommandBytes)
             {
                 indexKeys = StateIndexKeys.With(indexKeys, index.Id, list);
-                indexKeys = WithWitnesses(indexKeys, index);
             }
         }
 
@@ -163,19 +156,6 @@ internal sealed class LocalIndexes
     /// <summary>The index keys of a state that is written now, in an index on that time.</summary>
     public async ValueTask<IndexKeyList> WriteTimeAsync(CancellationToken cancellationToken) =>
         IndexKeyList.Of([IndexKey.OfInstant(await _stamp(cancellationToken))]);
-
-    private static ReadOnlyMemory<byte> WithWitnesses(ReadOnlyMemory<byte> indexKeys, LocalIndex index)
-    {
-        foreach (var witness in index.Witnesses)
-        {
-            if (indexKeys.Length + StateIndexKeys.SizeOf(default) <= MaxCommandBytes)
-            {
-                indexKeys = StateIndexKeys.With(indexKeys, witness, default);
-            }
-        }
-
-        return indexKeys;
-    }
 
     private static RaftException NotWritten(RaftException failure) =>
         new($"{failure.Message.TrimEnd('.')}. Nothing was written.", failure.InnerException);

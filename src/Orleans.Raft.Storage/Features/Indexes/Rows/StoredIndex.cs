@@ -39,7 +39,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     /// <summary>The first byte of the shape of a unique index.</summary>
     public const byte UniqueShape = 2;
 
-    private const string WitnessPrefix = "witness:";
+    private const string HelperPrefix = "witness:";
     private const byte Format = 1;
     private const byte FormatWithProgress = 2;
     private const byte WriteTimeFlag = 1;
@@ -95,11 +95,10 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     /// </summary>
     public UniqueProgress? Unique { get; init; }
 
-    /// <summary>Whether it only lists the states that were written (docs/safety/indexes.md#selectors).</summary>
-    public bool IsWitness => Name.StartsWith(WitnessPrefix, StringComparison.Ordinal);
-
-    /// <summary>The name of its witnesses, which also have its version.</summary>
-    public string WitnessName => WitnessPrefix + Name;
+    /// <summary>
+    /// Whether a silo of 0.7.0 has defined it to list the states that were written (docs/safety/indexes.md#selectors).
+    /// </summary>
+    public bool IsHelper => Name.StartsWith(HelperPrefix, StringComparison.Ordinal);
 
     /// <summary>Whether writes change its entries.</summary>
     public bool IsMaintained => Stage is IndexStage.Building or IndexStage.Ready;
@@ -186,7 +185,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
         && Stage is not IndexStage.Dropping
         && States.AsSpan().SequenceEqual(other.States);
 
-    public bool IsWitnessOf(StoredIndex other) => Name == other.WitnessName && Version == other.Version;
+    public bool IsHelperOf(StoredIndex other) => Name == HelperPrefix + other.Name && Version == other.Version;
 
     /// <summary>Whether a record belongs to its states.</summary>
     public bool Covers(ReadOnlySpan<byte> recordKey) => recordKey.StartsWith(States);
