@@ -8,6 +8,7 @@ using Orleans.Journaling.Json;
 using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Journaling;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.Rows;
 
 namespace Orleans.Hosting;
@@ -77,7 +78,7 @@ public static class RaftJournalingHostingExtensions
             .AddSingleton<IJournalList>(services => services.GetRequiredKeyedService<RaftJournalStorage>(name));
         if (name == DefaultName)
         {
-            builder.Services.AddSingleton(FormatOf);
+            builder.Services.AddSingleton(FormatOf).AddStoredClasses();
         }
 
         return builder.AddJournalStorage(name, services => services.GetRequiredKeyedService<RaftJournalStorage>(name));

@@ -1,13 +1,16 @@
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Journaling;
 using Orleans.Journaling.Json;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 using Orleans.Runtime;
 using Orleans.Serialization.TypeSystem;
 using Orleans.Streams;
+using Orleans.Streams.Core;
 using Xunit;
 
 namespace Orleans.Raft.Journaling.Tests;
@@ -50,6 +53,70 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
         await Services.GetRequiredService<IGrainFactory>().GetGrain<IFeeGrain>("ann").ChargeAsync();
 
         Assert.Contains($"{typeof(Fee)}.Cents", await RefusalIfStoredAsAsync(typeof(Fee), key: "0:7"));
+    }
+
+    [Fact]
+    public async Task The_class_of_a_dead_letter_must_keep_its_ids()
+    {
+        var streams = Services.GetRequiredKeyedService<IStreamProvider>("events");
+        await streams.GetStream<Complaint>("complaints", "ann").OnNextAsync(new() { Cents = 500 });
+        var management = Services.GetRequiredKeyedService<IRaftStreamManagement>("events");
+        await Until.AsyncTrue(
+            async () => await management.ListDeadLettersAsync().CountAsync(),
+            static count => count == 1
+        );
+
+        Assert.Contains($"{typeof(Complaint)}.Cents", await RefusalIfStoredAsAsync(typeof(Complaint), key: "0:7"));
+    }
+
+    [Fact]
+    public async Task A_silo_without_a_Raft_grain_storage_keeps_the_layouts_in_the_catalog_and_is_judged_by_them()
+    {
+        var silo = new JournalSilo
+        {
+            Groups = 1,
+            More = static builder =>
+                builder
+                    .AddMemoryGrainStorage("PubSubStore")
+                    .AddRaftStreams("events", static options => options.Groups = 1)
+                    .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver()),
+        };
+        await silo.InitializeAsync();
+        try
+        {
+            var metadata = new KindMetadataStore(silo.Services.GetRequiredService<IFeatureHost>());
+            var streams = silo.Services.GetRequiredKeyedService<IStreamProvider>("events");
+            await streams.GetStream<Credit>("credits", "ann").OnNextAsync(new() { Cents = 500 });
+            var recorded = await Until.AsyncTrue(
+                async () => (await metadata.ReadAsync(default)).History,
+                static history => history.Kinds.Any(static one => one.GrainType is UnlistedKinds.Events)
+            );
+            var restarted = new CatalogGuard(silo.Services, static () => new RaftGrainStorageOptions());
+            await restarted.CheckAtStartAsync(default);
+            await restarted.PassAsync(default);
+
+            var earlier = StoredAs(StoredAs(recorded, typeof(Credit), "0:7"), typeof(Saving), "amount");
+            await metadata.ChangeAsync(now => now.With(earlier), default);
+
+            var next = new CatalogGuard(silo.Services, static () => new RaftGrainStorageOptions());
+            var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() =>
+                next.CheckAtStartAsync(default)
+            );
+            Assert.Contains($"{typeof(Credit)} (in events of streams):", refusal.Message);
+            Assert.Contains($"{typeof(Saving)} (in durable collections):", refusal.Message);
+            var held = await Assert.ThrowsAsync<RaftException>(async () => await next.PassAsync(default));
+            Assert.Equal(refusal.Message, held.Message);
+        }
+        finally
+        {
+            await silo.DisposeAsync();
+        }
+
+        static ReleaseHistory StoredAs(ReleaseHistory history, Type type, string key)
+        {
+            var kind = history.Kinds.Single(one => one.StateName.Contains($"{type}"));
+            return history.With(kind with { Layouts = [WithKey(Assert.Single(kind.AllLayouts), type, key)] });
+        }
     }
 
     [Fact]
@@ -101,6 +168,13 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
         Assert.DoesNotContain($"{typeof(Refund)}", Release.LayoutOf(ofEvent, binary.Id)!.Types.Keys);
     }
 
+    private static StateLayout WithKey(StateLayout layout, Type type, string key)
+    {
+        var own = layout.Types[$"{type}"];
+        layout.Types[$"{type}"] = own with { Members = [Assert.Single(own.AllMembers) with { Key = key }] };
+        return layout.Tagged();
+    }
+
     private async Task<string?> RefusalIfStoredAsAsync(Type type, string key)
     {
         var store = new HistoryStore(Services.GetRequiredKeyedService<GroupRouter>(Provider));
@@ -113,9 +187,7 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
 
         var kind = history.Kinds.Single(one => IsOwn(one) && one.StateName.Contains(type.Name));
         var layout = Assert.Single(kind.AllLayouts);
-        var own = layout.Types[$"{type}"];
-        layout.Types[$"{type}"] = own with { Members = [Assert.Single(own.AllMembers) with { Key = key }] };
-        var other = layout.Tagged();
+        var other = WithKey(layout, type, key);
 
         // A rollback may have the id of the running release.
         var later = history.With(kind with { Layouts = [layout, other with { Parent = layout.Tag }] });
@@ -136,7 +208,9 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
                     silo.AddRaftGrainStorage(Provider, static options => options.Groups = 1)
                         .AddRaftGrainStorage("PubSubStore", static options => options.Groups = 1)
                         .AddRaftGrainStorage("fees", static options => options.Groups = 1)
-                        .AddRaftStreams("events", static options => options.Groups = 1)
+                        .AddRaftStreams("events", static options =>
+                            (options.Groups, options.DeadLetterAfterRejections) = (1, 1)
+                        )
                         .UseJsonJournalFormat(new DefaultJsonTypeInfoResolver()),
             };
 
@@ -172,6 +246,20 @@ public sealed class Fee
 {
     [Id(0)]
     public int Cents { get; set; }
+}
+
+[GenerateSerializer]
+public sealed class Complaint
+{
+    [Id(0)]
+    public int Cents { get; set; }
+}
+
+[ImplicitStreamSubscription("complaints")]
+public sealed class ComplaintGrain : Grain, IGrainWithStringKey, IStreamSubscriptionObserver
+{
+    public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) =>
+        handleFactory.Create<Complaint>().ResumeAsync(static (_, _) => throw new InvalidOperationException("No."));
 }
 
 public interface IFeeGrain : IGrainWithStringKey

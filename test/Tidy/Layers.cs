@@ -171,13 +171,13 @@ internal sealed record Layer(string Name, string Folder, string Namespaces, stri
             "StreamHosting",
             $"{Storage}/Features/Streams",
             $"{Storage}.Streams",
-            $"{OnRows} RowHosting StreamInternals Streams Outbox Options Provider"
+            $"{OnRows} RowHosting StreamInternals Streams Outbox Releases Options Provider"
         ),
         new(
             "Journaling",
             "Orleans.Raft.Journaling",
             "Orleans.Raft.Journaling",
-            $"Abstractions Cluster Hosting.Api Client.Api Rows RowHosting Google.Protobuf {Hosts}"
+            $"Abstractions Cluster Hosting.Api Client.Api Rows RowHosting Releases Google.Protobuf {Hosts}"
         ),
         new(
             "Setup",

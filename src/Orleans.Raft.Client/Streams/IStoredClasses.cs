@@ -4,7 +4,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// What streams and journals tell and ask the guard on releases, so that a later release does not misread the
-/// application's classes in them (docs/safety/states.md#unlisted-kinds). Only a silo with a Raft grain storage has it.
+/// application's classes in them (docs/safety/states.md#unlisted-kinds). An external client lacks it.
 /// </summary>
 internal interface IStoredClasses
 {

@@ -13,6 +13,20 @@ internal sealed record KindMetadata : ClusterMetadata
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public SortedDictionary<string, KindName[]>? StoredKinds { get; init; }
 
+    /// <summary>The encoded history of the <see cref="CatalogGuard"/>, in Base64.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Layouts { get; init; }
+
+    [JsonIgnore]
+    public ReleaseHistory History =>
+        Layouts is null ? ReleaseHistory.Empty : ReleaseHistory.Decode(Convert.FromBase64String(Layouts));
+
+    public KindMetadata With(ReleaseHistory history) =>
+        this with
+        {
+            Layouts = Convert.ToBase64String(history.Encode()),
+        };
+
     public bool Has(string provider, KindName kind) => StoredKinds?.GetValueOrDefault(provider)?.Contains(kind) is true;
 
     public KindMetadata With(string provider, IEnumerable<KindName> kinds) =>

@@ -1,19 +1,16 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Storage.Records;
-using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>Adds the layout of a class to the history when a running silo first uses that class.</summary>
 /// <param name="release">Has the layouts.</param>
-/// <param name="router">Finds the history.</param>
-/// <param name="refresh">Makes this silo read the history again.</param>
+/// <param name="change">Changes the history, once the release itself is recorded.</param>
 /// <param name="logger">For attempts that no caller waits for.</param>
 internal sealed partial class LayoutRecorder(
     Release release,
-    GroupRouter router,
-    Func<CancellationToken, Task> refresh,
+    Func<Func<ReleaseHistory, ReleaseHistory>, Task> change,
     ILogger logger
 )
 {
@@ -27,6 +24,18 @@ internal sealed partial class LayoutRecorder(
 
     /// <summary>Begins to record the layout.</summary>
     public void RecordSoon(DeclaredKind kind, SerializerId serializer) => AttemptAsync(kind, serializer).Ignore();
+
+    /// <summary>The same for the classes that serialized events name.</summary>
+    public void RecordEventsSoon(ReadOnlyMemory<byte> events)
+    {
+        foreach (var name in EventReader.FindTypeNames(events.Span))
+        {
+            if (release.Unlisted.OfEvent(name) is { } kind)
+            {
+                RecordSoon(kind, kind.Serializer!.Id);
+            }
+        }
+    }
 
     /// <summary>Completes when the attempts have ended, in whichever way.</summary>
     public async Task FinishAsync(CancellationToken cancellationToken) =>
@@ -50,14 +59,11 @@ internal sealed partial class LayoutRecorder(
     {
         try
         {
-            // The release itself is recorded first, so one that is refused leaves no trace.
-            await release.Serializers.WriteGate.PassAsync(CancellationToken.None);
-            await new HistoryStore(router).ChangeAsync(WithLayout, CancellationToken.None);
-            await refresh(CancellationToken.None);
+            await change(WithLayout);
         }
         catch (Exception exception)
         {
-            LogPostponed(exception, release.Provider, kind);
+            LogPostponed(exception, kind);
 
             // The caller's own write has not begun.
             if (exception is OutcomeUnknownException)
@@ -80,10 +86,6 @@ internal sealed partial class LayoutRecorder(
         }
     }
 
-    [LoggerMessage(
-        9,
-        LogLevel.Debug,
-        "Raft grain storage '{Name}': the layout of {Kind} will be recorded at its next use."
-    )]
-    private partial void LogPostponed(Exception exception, string name, DeclaredKind kind);
+    [LoggerMessage(9, LogLevel.Debug, "The layout of {Kind} will be recorded at its next use.")]
+    private partial void LogPostponed(Exception exception, DeclaredKind kind);
 }

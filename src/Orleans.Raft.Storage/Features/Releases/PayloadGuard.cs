@@ -38,7 +38,7 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     /// <summary>False until <see cref="Begin"/>, and for good if the provider's groups belong to no cluster.</summary>
     public bool HasBegun => Opened is not null;
 
-    public LayoutRecorder Recorder => field ??= new(release, router, RefreshAsync, logger);
+    public LayoutRecorder Recorder => field ??= new(release, ChangeHistoryAsync, logger);
 
     private KindMetadataStore? Metadata { get; set; }
 
@@ -284,6 +284,14 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
             static (_, one) => new(one.release, one.kind, one.view.History),
             (release, kind, view)
         );
+    }
+
+    // The release itself is recorded first, so one that is refused leaves no trace.
+    private async Task ChangeHistoryAsync(Func<ReleaseHistory, ReleaseHistory> change)
+    {
+        await release.Serializers.WriteGate.PassAsync(CancellationToken.None);
+        await new HistoryStore(router).ChangeAsync(change, CancellationToken.None);
+        await RefreshAsync(CancellationToken.None);
     }
 
     private async Task RefreshAsync(CancellationToken cancellationToken)

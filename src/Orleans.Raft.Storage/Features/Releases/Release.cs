@@ -44,10 +44,11 @@ internal sealed class ReleaseCheck(ReleaseHistory history)
 }
 
 /// <summary>The state classes that this release of the application keeps in one provider.</summary>
+/// <remarks>That of a <see cref="CatalogGuard"/> has no name and no serializers, and only its unlisted kinds are used.</remarks>
 internal sealed class Release(
     string provider,
     IReleaseOptions options,
-    StateSerializers serializers,
+    StateSerializers? serializers,
     IServiceProvider services
 )
 {
@@ -58,7 +59,8 @@ internal sealed class Release(
 
     public IReleaseOptions Options => options;
 
-    public StateSerializers Serializers => serializers;
+    public StateSerializers Serializers =>
+        serializers ?? throw new InvalidOperationException("The silo has no Raft grain storage.");
 
     /// <summary>The kinds of state that the silo's grain classes show for the provider.</summary>
     public IReadOnlyList<DeclaredKind> Kinds =>
@@ -119,7 +121,7 @@ internal sealed class Release(
 
     /// <summary>A kind with the class that reads one version of it; null if there is none.</summary>
     public DeclaredKind? AsReadBy(DeclaredKind kind, StateSerializer serializer) =>
-        serializers.Conversions.ClassOf(kind.Stored, serializer.Version) is { } stored
+        Serializers.Conversions.ClassOf(kind.Stored, serializer.Version) is { } stored
             ? kind with
             {
                 Stored = stored,
@@ -145,7 +147,7 @@ internal sealed class Release(
                     reading.Sample ?? written.Sample!,
                     TypedSerializer.For(
                         reading.Runtime!,
-                        reading.Serializer ?? kind.Serializer?.Contract.Serializer ?? serializers.Of(id).Serializer
+                        reading.Serializer ?? kind.Serializer?.Contract.Serializer ?? Serializers.Of(id).Serializer
                     ),
                     Shapes,
                     isLenient: false
@@ -155,8 +157,8 @@ internal sealed class Release(
 
     public PayloadCheck PayloadCheckOf(DeclaredKind kind, SerializerId id) =>
         new(
-            ContractOf(serializers.Of(id))!,
-            TypedSerializer.For(AsReadBy(kind, serializers.Of(id))!.Stored, serializers.Of(id).Serializer)
+            ContractOf(Serializers.Of(id))!,
+            TypedSerializer.For(AsReadBy(kind, Serializers.Of(id))!.Stored, Serializers.Of(id).Serializer)
         );
 
     /// <summary>A hash of all that the checks depend on, by which a silo tells a restart from a deployment.</summary>
@@ -167,12 +169,12 @@ internal sealed class Release(
                 $"{kind.Name} {LayoutOf(kind, writer.For(kind.Stored).SerializerId)?.Tag} "
                 + string.Join(
                     ' ',
-                    serializers
+                    Serializers
                         .Conversions.VersionsOf(kind.Stored)
                         .Select(version => $"{version}:{LayoutOf(kind, writer.SerializerId.In(version))?.Tag}")
                 )
             )
-            .Concat(serializers.RegisteredIds.Select(static one => $"{one.Value}"))
+            .Concat(Serializers.RegisteredIds.Select(static one => $"{one.Value}"))
             .Concat(selectors)
             .Order(StringComparer.Ordinal);
         return $"{XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(string.Join('\n', parts))):x16}";
@@ -210,12 +212,17 @@ internal sealed class Release(
             await new LayoutCheck(this, kind, search, isRunning).RunAsync(check, writer.For(kind.Stored));
         }
 
-        foreach (var kind in Unlisted.In(history))
+        await CheckUnlistedAsync(check, isRunning);
+        return check;
+    }
+
+    /// <summary>The part of that check for events and durable collections.</summary>
+    public async Task CheckUnlistedAsync(ReleaseCheck check, bool isRunning)
+    {
+        foreach (var kind in Unlisted.In(check.History))
         {
             await new LayoutCheck(this, kind, StateSearch.Blind, isRunning).RunAsync(check, kind.Serializer!);
         }
-
-        return check;
     }
 
     public string RewriteCommand(DeclaredKind kind) =>
@@ -230,7 +237,7 @@ internal sealed class Release(
             return own.Id == id ? own.Contract.LayoutOf(kind, id.Value) : null;
         }
 
-        return serializers.Find(id) is { } serializer && AsReadBy(kind, serializer) is { } read
+        return Serializers.Find(id) is { } serializer && AsReadBy(kind, serializer) is { } read
             ? ContractOf(serializer)?.LayoutOf(read, id.Value)
             : null;
     }

@@ -28,7 +28,8 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
     : ILifecycleParticipant<ISiloLifecycle>,
         IServiceGate
 {
-    private static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(8);
+    public static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(8);
+
     private static readonly TimeSpan LocalLimit = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
     private static readonly Backoff Retries = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
@@ -91,12 +92,40 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         );
     }
 
-    private static bool IsTemporary(Exception exception) =>
+    public static bool IsTemporary(Exception exception) =>
         exception is RaftException or OutcomeUnknownException or OperationCanceledException;
+
+    /// <summary>False if the application's own code has thrown, such as the factory of a provider that is never used.</summary>
+    public static bool FindsClasses(Release release, ILogger logger)
+    {
+        try
+        {
+            return release.Kinds is not null && release.Unlisted.Shown is not null;
+        }
+        catch (Exception exception)
+        {
+            LogUnchecked(logger, exception, release.Provider);
+            return false;
+        }
+    }
+
+    /// <summary>Whether a cluster exists, and enough of its silos run to answer a read of its catalog.</summary>
+    public static async Task<bool> MayReadCatalogAsync(IFeatureHost host, CancellationToken cancellationToken) =>
+        await host.FindsClusterAsync()
+        && await Deadline
+            .After(StartLimit, host.Time)
+            .UntilAsync(() => host.TryFind(CatalogGroups.MetaId, out _), PollInterval, cancellationToken)
+        && MayAnswer(host, CatalogGroups.MetaId);
+
+    private static bool MayAnswer(IFeatureHost host, RaftGroupId id) =>
+        host.TryFind(id, out var group)
+        && group.Descriptor.MayDecide(silo => silo == host.Silo || !host.Peers.IsGone(silo));
 
     private async Task CheckAtStartAsync(CancellationToken cancellationToken)
     {
-        _isNeeded = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster && FindsStates();
+        _isNeeded =
+            IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
+            && FindsClasses(Release, _logger);
         if (!_isNeeded)
         {
             return;
@@ -172,12 +201,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            if (
-                Host.Catalog?.FamilyOf(provider) is null
-                && await Host.FindsClusterAsync()
-                && await IsKnownAsync(CatalogGroups.MetaId)
-                && MayAnswer(CatalogGroups.MetaId)
-            )
+            if (Host.Catalog?.FamilyOf(provider) is null && await MayReadCatalogAsync(Host, cancellationToken))
             {
                 await Host.ReadCatalogAsync(either.Token);
             }
@@ -194,20 +218,6 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
 
         async Task<bool> IsKnownAsync(RaftGroupId id) =>
             await deadline.UntilAsync(() => Host.TryFind(id, out _), PollInterval, cancellationToken);
-    }
-
-    private bool FindsStates()
-    {
-        try
-        {
-            return Release.Kinds is not null && Release.Unlisted.Shown is not null;
-        }
-        catch (Exception exception)
-        {
-            // The application's own code has thrown, such as the factory of a provider that this silo may never use.
-            LogUnchecked(exception, provider);
-            return false;
-        }
     }
 
     // The limit is for the first answer. A search through the states may take longer, and each of its reads ends.
@@ -248,11 +258,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
     private async Task<bool> MayAnswerAsync(CancellationToken cancellationToken) =>
         Host.IsOpen
         && Host.Catalog?.FamilyOf(provider) is not null
-        && (IsAwaited || MayAnswer((await Store.LocateAsync(cancellationToken)).Group.Id));
-
-    private bool MayAnswer(RaftGroupId id) =>
-        Host.TryFind(id, out var group)
-        && group.Descriptor.MayDecide(silo => silo == Host.Silo || !Host.Peers.IsGone(silo));
+        && (IsAwaited || MayAnswer(Host, (await Store.LocateAsync(cancellationToken)).Group.Id));
 
     private bool IsAwaited => Serializers.Gate.HasHeld || Serializers.WriteGate.HasHeld;
 
@@ -370,5 +376,5 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         LogLevel.Warning,
         "The state classes of '{Name}' could not be found, so their changes are not checked."
     )]
-    private partial void LogUnchecked(Exception exception, string name);
+    private static partial void LogUnchecked(ILogger logger, Exception exception, string name);
 }

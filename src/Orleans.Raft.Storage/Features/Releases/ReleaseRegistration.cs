@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Raft.Hosting;
 
 namespace Orleans.Raft.Storage.Releases;
@@ -23,11 +24,33 @@ internal static class ReleaseRegistration
             silo.GetRequiredKeyedService<ReleaseGuard>(name)
         );
         services.AddSingleton(new GuardedProvider(name));
-        services.TryAddSingleton<IStoredClasses>(static silo =>
+        services.AddSingleton<IServiceGate>(silo => silo.GetRequiredKeyedService<ReleaseGuard>(name));
+        services.AddStoredClasses();
+    }
+
+    /// <summary>Guards the classes in streams and journals, whether or not the silo gets a provider.</summary>
+    public static void AddStoredClasses(this IServiceCollection services)
+    {
+        if (services.Any(static one => one.ServiceType == typeof(CatalogGuard)))
         {
-            var parts = new ProviderParts(silo, GuardedProvider.FirstOf(silo)!);
+            return;
+        }
+
+        services.AddSingleton(static silo => new CatalogGuard(silo, () =>
+            silo.GetRequiredService<IOptions<RaftGrainStorageOptions>>().Value
+        ));
+        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(static silo =>
+            silo.GetRequiredService<CatalogGuard>()
+        );
+        services.AddSingleton<IStoredClasses>(static silo =>
+        {
+            if (GuardedProvider.FirstOf(silo) is not { } provider)
+            {
+                return silo.GetRequiredService<CatalogGuard>();
+            }
+
+            var parts = new ProviderParts(silo, provider);
             return new StoredClasses(parts.Own<Release>(), parts.Own<PayloadGuard>());
         });
-        services.AddSingleton<IServiceGate>(silo => silo.GetRequiredKeyedService<ReleaseGuard>(name));
     }
 }

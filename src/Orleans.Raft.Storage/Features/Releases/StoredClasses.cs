@@ -6,17 +6,9 @@ internal sealed class StoredClasses(Release release, PayloadGuard guard) : IStor
     /// <inheritdoc/>
     public void RecordEvents(ReadOnlyMemory<byte> events)
     {
-        if (!guard.HasBegun)
+        if (guard.HasBegun)
         {
-            return;
-        }
-
-        foreach (var name in EventReader.FindTypeNames(events.Span))
-        {
-            if (release.Unlisted.OfEvent(name) is { } kind)
-            {
-                guard.Recorder.RecordSoon(kind, kind.Serializer!.Id);
-            }
+            guard.Recorder.RecordEventsSoon(events);
         }
     }
 

@@ -157,7 +157,7 @@ internal sealed class UnlistedKinds(
 
     private IEnumerable<DeclaredKind> FindShown()
     {
-        if (GuardedProvider.FirstOf(services) != release.Provider)
+        if (GuardedProvider.FirstOf(services) is { } first && first != release.Provider)
         {
             return [];
         }

@@ -7,6 +7,7 @@ using Orleans.Providers;
 using Orleans.Raft;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.Streams;
 using Orleans.Runtime.Providers;
@@ -53,6 +54,7 @@ public static class RaftStreamSiloBuilderExtensions
             AddQueues(services, name, family);
             AddAgents(builder, name);
             services.AddOutboxTarget(name);
+            services.AddStoredClasses();
             services.AddSingleton(provider => new EventEraser(
                 provider.GetRequiredKeyedService<StreamQueues>(name),
                 provider.GetRequiredService<Serialization.Serializer>()

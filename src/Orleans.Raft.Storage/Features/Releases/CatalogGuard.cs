@@ -1,0 +1,186 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Raft.Cluster;
+using Orleans.Raft.Hosting;
+using Orleans.Raft.Storage.States;
+
+namespace Orleans.Raft.Storage.Releases;
+
+/// <summary>
+/// Guards the classes in streams and journals on a silo that has no Raft grain storage
+/// (docs/safety/states.md#unlisted-kinds).
+/// </summary>
+/// <remarks>
+/// Such a silo has no provider whose history could have the <see cref="UnlistedKinds"/>, so it keeps their layouts in
+/// the cluster's catalog. It compares them at its start if the catalog answers. In any case it compares and records
+/// them before it delivers an event or reads a journal, and stops if its release is refused.
+/// </remarks>
+internal sealed partial class CatalogGuard(IServiceProvider services, Func<IReleaseOptions> options)
+    : IStoredClasses,
+        ILifecycleParticipant<ISiloLifecycle>
+{
+    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
+    private readonly Lock _lock = new();
+
+    private bool _isNeeded;
+
+    // All callers share one attempt, whose result is the refusal. After a failure, the next caller begins another.
+    private Task<string?>? _attempt;
+
+    // Resolved on first use, since lifecycle participants are created before the options are validated.
+    private IFeatureHost Host => field ??= services.GetRequiredService<IFeatureHost>();
+
+    private KindMetadataStore Metadata => field ??= new(Host);
+
+    private Release Release => field ??= new("", options(), serializers: null, services);
+
+    private LayoutRecorder Recorder => field ??= new(Release, ChangeAsync, _logger);
+
+    /// <inheritdoc/>
+    public void Participate(ISiloLifecycle observer)
+    {
+        if (GuardedProvider.FirstOf(services) is null)
+        {
+            observer.Subscribe(
+                nameof(CatalogGuard),
+                SiloStages.CheckRelease,
+                InterruptedStart.Quiet(CheckAtStartAsync, services),
+                stopping => _isNeeded ? Recorder.FinishAsync(stopping) : Task.CompletedTask
+            );
+        }
+    }
+
+    /// <exception cref="OrleansConfigurationException">The release is refused.</exception>
+    public async Task CheckAtStartAsync(CancellationToken cancellationToken)
+    {
+        var isOfCluster = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
+        _isNeeded = isOfCluster && ReleaseGuard.FindsClasses(Release, _logger);
+        if (!_isNeeded)
+        {
+            return;
+        }
+
+        using var timeout = new CancellationTokenSource(ReleaseGuard.StartLimit, Host.Time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        try
+        {
+            if (!await ReleaseGuard.MayReadCatalogAsync(Host, either.Token))
+            {
+                return;
+            }
+
+            var check = await CheckAsync((await Metadata.ReadAsync(either.Token)).History);
+            if (check.Refusal is { } refusal)
+            {
+                throw new OrleansConfigurationException(Explain(refusal));
+            }
+        }
+        catch (Exception exception)
+            when (ReleaseGuard.IsTemporary(exception) && !cancellationToken.IsCancellationRequested)
+        {
+            LogPostponed(exception);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void RecordEvents(ReadOnlyMemory<byte> events)
+    {
+        if (_isNeeded)
+        {
+            Recorder.RecordEventsSoon(events);
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask PassAsync(CancellationToken cancellationToken)
+    {
+        if (_isNeeded && await AttemptAsync().WaitAsync(cancellationToken) is { } reason)
+        {
+            throw new RaftException(reason);
+        }
+    }
+
+    private static string Explain(string refusal) =>
+        "This release would misread stored events or durable collections, so the silo does not run. It has no Raft "
+        + "grain storage, and takes its RaftGrainStorageOptions from "
+        + $"services.Configure<RaftGrainStorageOptions>, without a name.{Environment.NewLine}{refusal}";
+
+    private Task<string?> AttemptAsync()
+    {
+        lock (_lock)
+        {
+            if (_attempt is null or { IsFaulted: true } or { IsCanceled: true })
+            {
+                _attempt = RecordAsync();
+            }
+
+            return _attempt;
+        }
+    }
+
+    // If this silo's own catalog has the release already, nothing is asked. An outdated one refuses nothing.
+    private async Task<string?> RecordAsync()
+    {
+        var found = Metadata.Known;
+        for (var isCurrent = false; ; isCurrent = true)
+        {
+            var history = found.History;
+            var check = await CheckAsync(history);
+            var isRecorded = ReferenceEquals(check.History, history);
+            if (check.Refusal is null && isRecorded && (isCurrent || Metadata.HasCatalog))
+            {
+                return null;
+            }
+
+            if (check.Refusal is { } refusal && isCurrent)
+            {
+                var reason = Explain(refusal);
+                LogStopping(reason);
+                services.GetService<IHostApplicationLifetime>()?.StopApplication();
+                return reason;
+            }
+
+            var before = found.Layouts;
+            var hasNews = check.Refusal is null && !isRecorded;
+            found = await ChangeCatalogAsync(now => hasNews && now.Layouts == before ? now.With(check.History) : now);
+            check.Remarks.ForEach(LogRemark);
+        }
+    }
+
+    // A silo that restarts with the layouts that have started last is not refused.
+    private async Task<ReleaseCheck> CheckAsync(ReleaseHistory history)
+    {
+        var check = new ReleaseCheck(history);
+        await Release.CheckUnlistedAsync(check, isRunning: true);
+        return check;
+    }
+
+    private async Task ChangeAsync(Func<ReleaseHistory, ReleaseHistory> change)
+    {
+        await PassAsync(CancellationToken.None);
+        await ChangeCatalogAsync(now => now.With(change(now.History)));
+    }
+
+    private async Task<KindMetadata> ChangeCatalogAsync(Func<KindMetadata, KindMetadata> change)
+    {
+        try
+        {
+            return (await Metadata.ChangeAsync(change, CancellationToken.None)).Metadata;
+        }
+        catch (OutcomeUnknownException exception)
+        {
+            // The caller's own work has not begun.
+            throw new RaftUnavailableException("The layouts of this release could not be recorded.", exception);
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Critical, "{Reason}")]
+    private partial void LogStopping(string reason);
+
+    [LoggerMessage(12, LogLevel.Warning, "{Remark}")]
+    private partial void LogRemark(string remark);
+
+    [LoggerMessage(13, LogLevel.Debug, "The classes of events and durable collections will be checked later.")]
+    private partial void LogPostponed(Exception exception);
+}
