@@ -31,6 +31,24 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
     /// <summary>The same for one of the <see cref="UnlistedKinds"/>.</summary>
     public Task RunAsync(ReleaseCheck check, KindSerializer writer) => RunAsync(check, writer.Id, [writer.Id]);
 
+    /// <summary>Refuses the release if a state needs a serializer or a version of the class that it lacks.</summary>
+    public async Task<bool> RefuseIfUsedAsync(ReleaseCheck check, SerializerId id, string formerClass)
+    {
+        var name = SerializerCheck.IdOf($"{kind.GrainType}", id);
+        if (
+            isRunning
+            || Accepted.Contains(name)
+            || !await search.AnyAsync(kind.Name, name, one => one.Serializer == id)
+        )
+        {
+            return false;
+        }
+
+        var serializer = release.Serializers.Find(id);
+        check.Refusals.Add(serializer is null ? ExplainMissing(id) : ExplainVersion(serializer, formerClass));
+        return true;
+    }
+
     private async Task RunAsync(ReleaseCheck check, SerializerId writer, SerializerId[] serializers)
     {
         var found = check.History.Of(kind.Name);
@@ -162,32 +180,20 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
             return;
         }
 
-        if (!Accepted.Contains(name) && await search.AnyAsync(kind.Name, name, one => one.Serializer == id))
-        {
-            check.Refusals.Add(
-                serializer is null
-                    ? ExplainMissing(release, kind, id)
-                    : ExplainVersion(release, kind, serializer, former[^1].Class)
-            );
-        }
-        else if (serializer is null || serializer.Version < StateVersions.Of(kind.Stored))
+        var isRefused = await RefuseIfUsedAsync(check, id, former[^1].Class);
+        if (!isRefused && (serializer is null || serializer.Version < StateVersions.Of(kind.Stored)))
         {
             former.ForEach(one => layouts[layouts.IndexOf(one)] = one with { Unneeded = With(one.Unneeded, [name]) });
         }
     }
 
-    public static string ExplainMissing(Release release, DeclaredKind kind, SerializerId id) =>
+    private string ExplainMissing(SerializerId id) =>
         $"{kind}: states were written by {id}, which this silo does not have.{Environment.NewLine}"
         + "  - Register that serializer again as IGrainStorageSerializer, under any key. To get rid of it "
         + $"afterwards, run {release.RewriteCommand(kind)}.{Environment.NewLine}"
         + $"  - Or give such states up: {Release.HowToAccept([SerializerCheck.IdOf($"{kind.GrainType}", id)])}.";
 
-    public static string ExplainVersion(
-        Release release,
-        DeclaredKind kind,
-        StateSerializer serializer,
-        string former
-    ) =>
+    private string ExplainVersion(StateSerializer serializer, string former) =>
         $"{kind}: states are stored as {former} of version {serializer.Version}, which this release has no "
         + $"conversion from.{Environment.NewLine}"
         + (

@@ -21,7 +21,7 @@ internal static class MethodCode
         .ToDictionary(static one => one.Value);
 
     /// <summary>The instructions of a method and of all methods of the application that it calls, each once.</summary>
-    public static IEnumerable<Instruction> Reached(MethodBase? method, Func<MethodBase, bool>? isEntered = null)
+    public static IEnumerable<Instruction> Reached(MethodBase? method)
     {
         var seen = new HashSet<MethodBase>();
         var open = new Queue<MethodBase>(method is null ? [] : [method]);
@@ -38,7 +38,6 @@ internal static class MethodCode
                 if (
                     instruction.Operand is MethodBase { DeclaringType: { } owner } called
                     && StateComparison.IsOfApplication(owner)
-                    && isEntered?.Invoke(called) is not false
                 )
                 {
                     open.Enqueue(called);

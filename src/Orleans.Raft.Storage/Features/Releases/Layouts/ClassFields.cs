@@ -53,12 +53,7 @@ internal sealed class ClassFields
                 touched.UnionWith(namesakes[backing]);
             }
 
-            if (
-                isAutomatic
-                && member.Converter is null
-                && !layout.Merges
-                && (layout.Initial is null || !layout.OmitsDefault)
-            )
+            if (isAutomatic && (layout.Initial is null || !layout.OmitsDefault))
             {
                 exact.Add(own!);
             }
@@ -104,6 +99,7 @@ internal sealed class ClassFields
     /// <inheritdoc cref="TypeLayout.Unstored"/>
     public string[] Unstored { get; }
 
+    /// <summary>It is asked only for the binary serializer, since each write of another is read back.</summary>
     public bool AreAllExact { get; }
 
     /// <summary>Whether a stored field can be set after its object was created.</summary>

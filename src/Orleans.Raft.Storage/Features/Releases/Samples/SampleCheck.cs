@@ -66,7 +66,11 @@ internal sealed partial class SampleCheck(Release release, IServiceProvider serv
             {
                 foreach (var former in open[version].DistinctBy(static one => one.Serializer))
                 {
-                    await RequireUnusedAsync(check, kind, former, search, isRunning);
+                    await new LayoutCheck(release, kind, search, isRunning).RefuseIfUsedAsync(
+                        check,
+                        new(former.Serializer),
+                        former.Class
+                    );
                 }
 
                 if (isRunning)
@@ -111,30 +115,6 @@ internal sealed partial class SampleCheck(Release release, IServiceProvider serv
         check.History = check.History.With(found with { Samples = [.. samples] });
     }
 
-    private async Task RequireUnusedAsync(
-        ReleaseCheck check,
-        DeclaredKind kind,
-        ClassSample former,
-        StateSearch search,
-        bool isRunning
-    )
-    {
-        var id = new SerializerId(former.Serializer);
-        var name = SerializerCheck.IdOf($"{kind.GrainType}", id);
-        if (
-            !isRunning
-            && !release.Options.AcceptStateLoss.Contains(name)
-            && await search.AnyAsync(kind.Name, name, one => one.Serializer == id)
-        )
-        {
-            check.Refusals.Add(
-                Serializers.Find(id) is { } serializer
-                    ? LayoutCheck.ExplainVersion(release, kind, serializer, former.Class)
-                    : LayoutCheck.ExplainMissing(release, kind, id)
-            );
-        }
-    }
-
     private async Task JudgeAsync(
         ReleaseCheck check,
         DeclaredKind state,
@@ -149,7 +129,11 @@ internal sealed partial class SampleCheck(Release release, IServiceProvider serv
         {
             if (Serializers.Find(same.Key) is not { } serializer)
             {
-                await RequireUnusedAsync(check, state, same.First().Sample, search, isRunning: false);
+                await new LayoutCheck(release, state, search, isRunning: false).RefuseIfUsedAsync(
+                    check,
+                    same.Key,
+                    same.First().Sample.Class
+                );
                 continue;
             }
 
