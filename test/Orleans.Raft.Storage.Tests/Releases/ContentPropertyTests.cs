@@ -102,7 +102,7 @@ public sealed class ContentPropertyTests
                 public static void Show(S s, System.Text.StringBuilder text, int level) {
                     foreach (var (key, tag) in s.Tags ?? []) text.Append($"{key}={tag.GetType().Name} {tag};");
                     text.Append($"{level}: {s.First?.Sum()} {s.Second?.Sum()} {s.Parent?.Replies[0] == s};");
-                    text.Append($"{s.Replies?.IndexOf(s.Best)};");
+                    text.Append($"{s.Replies?.IndexOf(s.Best)} {s.First == s.Second};");
                     foreach (var reply in s.Replies ?? []) Show(reply, text, level + 1);
                 }
             }

@@ -23,6 +23,7 @@ public sealed class LayoutTests
     private const string Swapped = "[G] class L { [1] int A {;} [0] int B {;} }";
     private const string One = "new L { A = 1, B = 2 }";
     private const string SharedLine = $"{One} is var l ? new() {{ Second = l, Third = l }} : null";
+    private const string SharedList = "new List<int> { 1 } is var l ? new() { V = l, W = l } : null";
     private const string FixedLine = "[G] class L { [0] int A { get; init; } [1] int B { get; init; } }";
     private const string Card = "[G] abstract class P { [0] int Sum {;} } [G] class Card : P { [0] string No {;} }";
     private const string Transparent =
@@ -337,6 +338,9 @@ public sealed class LayoutTests
         new("shared object", "++w", SharedLine, Sharing("")),
         new("shared object with references", "..+", SharedLine, Sharing("") + With(Preserve)),
         new("shared object that can't change", "+++", SharedLine, Sharing("").Replace(Line, FixedLine)),
+        new("shared list", "+ww", SharedList, Twice("List<int>")),
+        new("shared list with references", "..+", SharedList, Twice("List<int>") + With(Preserve)),
+        new("shared list that can't be changed", "+++", SharedList, Twice("IReadOnlyList<int>")),
         new(
             "list that copies of a record share",
             "+++",
@@ -1135,6 +1139,8 @@ public sealed class LayoutTests
     }
 
     private static string Holding(string type) => $"[G] class S {{ [0] {type} V {{;}} }}";
+
+    private static string Twice(string type) => $"[G] class S {{ [0] {type} V {{;}} [1] {type} W {{;}} }}";
 
     private static string Route(string parameters, string attribute = "") =>
         $$"""

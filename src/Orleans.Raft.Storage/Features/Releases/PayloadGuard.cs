@@ -255,12 +255,14 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
             JsonGrainStorageSerializer => "Orleans' JSON can't store more than 64 levels, keys such as $type or $id, "
                 + "or a text that looks like a date in a member of the type object. "
                 + "Reject such input, or use the binary serializer. "
-                + "Two members can share an object only with PreserveReferencesHandling.Objects.",
-            SystemTextJsonGrainStorageSerializer => "System.Text.Json reads an object that two members share as two "
-                + "objects: store a copy or a key in one of them, or set ReferenceHandler.Preserve. It reads each "
-                + "value in a member of the type object as a JsonElement: declare the value's type, or store the "
-                + "result of JsonSerializer.SerializeToElement. Two keys must differ in more than half a surrogate "
-                + "pair.",
+                + "Two members can share an object only with PreserveReferencesHandling.Objects. Instead of sharing "
+                + "a list, store a copy of it.",
+            SystemTextJsonGrainStorageSerializer =>
+                "System.Text.Json reads an object or a collection that two members share as "
+                    + "two: store a copy or a key in one of them, or set ReferenceHandler.Preserve. It reads each "
+                    + "value in a member of the type object as a JsonElement: declare the value's type, or store the "
+                    + "result of JsonSerializer.SerializeToElement. Two keys must differ in more than half a surrogate "
+                    + "pair.",
             OrleansGrainStorageSerializer => "Two members must not share a Stack<T>, and two keys must differ in more "
                 + "than half a surrogate pair.",
             _ => "Two keys must differ in more than half a surrogate pair.",

@@ -66,7 +66,6 @@ internal sealed class ValueCheck(Contract? contract, ICollection<string> transie
         };
 
     /// <inheritdoc/>
-    /// <remarks>Collections count by their content, because each copy of a record shares its lists.</remarks>
     public bool HasIdentity(Type type) => _explored.GetValueOrDefault(type);
 
     /// <inheritdoc/>

@@ -222,7 +222,7 @@ internal sealed class StateComparison
             Rules?.Explore(original.GetType());
         }
 
-        foreach (var (field, name, step) in shape.Fields)
+        foreach (var (field, name, step, isWritableCollection) in shape.Fields)
         {
             if (name is not null && (Rules?.IsTransient(name) ?? Transient.Contains(name)))
             {
@@ -233,7 +233,10 @@ internal sealed class StateComparison
             var other = field.GetValue(copy);
             if (!AreSamePlainValue(one, other))
             {
-                var part = new Place(place, step, name ?? place.Member);
+                var part = new Place(place, step, name ?? place.Member)
+                {
+                    Holder = isWritableCollection && name is not null ? place : null,
+                };
                 if (name is not null)
                 {
                     part.Scope ??= place;
@@ -260,12 +263,13 @@ internal sealed class StateComparison
         }
 
         var type = original.GetType();
-        if (!ShapeOf(type).IsChangeable || Rules?.HasIdentity(type) is false)
+        var scope = Rules?.HasIdentity(type) is false ? place.Holder : place.Scope;
+        if (scope is null || !ShapeOf(type).IsChangeable)
         {
             return false;
         }
 
-        var key = new Pair(original, place.Scope);
+        var key = new Pair(original, scope);
         return !_copies.TryAdd(key, copy) && _copies[key] != copy;
     }
 
@@ -322,6 +326,12 @@ internal sealed class StateComparison
 
         /// <summary>The place within which shared objects must stay shared; null if they need not.</summary>
         public Place? Scope { get; set; } = parent?.Scope;
+
+        /// <summary>
+        /// The object whose member this is, if a collection can be changed through that member. Only the members of one
+        /// object must keep a shared collection, because each copy of a record shares its lists.
+        /// </summary>
+        public Place? Holder { get; init; }
 
         public string Path
         {
@@ -395,7 +405,12 @@ internal sealed class StateComparison
                 && type.GetMethod(nameof(Equals), [typeof(object)])!.DeclaringType != typeof(object);
             IsValue = type.IsEnum || Values.Contains(type) || (IsOfDotNet(type) && !IsCollection && hasEquality);
             var fields = IsValue ? [] : lineage.SelectMany(one => FieldsOf(one, IsOfDotNet(type)));
-            Fields = [.. fields.Select(static one => (one.Field, one.Name, $".{NameOf(one.Field)}"))];
+            Fields =
+            [
+                .. fields.Select(static one =>
+                    (one.Field, one.Name, $".{NameOf(one.Field)}", IsWritable(one.Field.FieldType))
+                ),
+            ];
             IsChangeable =
                 !type.IsValueType
                 && type.Namespace is not ("System.Collections.Immutable" or "System.Collections.Frozen")
@@ -418,9 +433,18 @@ internal sealed class StateComparison
         /// <summary>
         /// The fields to compare. Those of .NET and Orleans have no name, as they count for their holder.
         /// </summary>
-        public List<(FieldInfo Field, string? Name, string Step)> Fields { get; }
+        public List<(FieldInfo Field, string? Name, string Step, bool IsWritableCollection)> Fields { get; }
 
         public static bool IsOfOrleans(Type type) => ProductOf(type) == OrleansProduct;
+
+        private static bool IsWritable(Type declared)
+        {
+            var isCollection = declared
+                .GetInterfaces()
+                .Append(declared)
+                .Any(static one => one.Name is "ICollection" or "ICollection`1");
+            return isCollection && !declared.Name.StartsWith("ReadOnly", StringComparison.Ordinal);
+        }
 
         private static string? ProductOf(Type type) =>
             type.Assembly.GetCustomAttribute<AssemblyProductAttribute>()?.Product;
