@@ -11,6 +11,7 @@ using Orleans.Configuration;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
+using Orleans.Serialization.Configuration;
 using Orleans.Serialization.TypeSystem;
 using Orleans.Storage;
 using Xunit;
@@ -49,11 +50,20 @@ internal sealed partial class CompiledRelease
     private readonly ServiceProvider _services;
     private readonly Dictionary<(char, int?), Release> _releases = [];
 
-    public CompiledRelease(IEnumerable<string> cases)
+    /// <param name="cases">The sources.</param>
+    /// <param name="needsCodecs">
+    /// Whether the case of a number is used with the binary serializer. Generating and compiling its codecs takes far
+    /// longer than all that a test does with them.
+    /// </param>
+    public CompiledRelease(IEnumerable<string> cases, Func<int, bool>? needsCodecs = null)
     {
-        var source = string.Concat(
-            cases.Select(static (one, at) => $"\nnamespace C{at} {{ {Expanded(one).Replace("NAMESPACE", $"C{at}")} }}")
-        );
+        var sources = cases
+            .Index()
+            .ToLookup(
+                one => needsCodecs?.Invoke(one.Index) ?? true,
+                static one =>
+                    $"\nnamespace C{one.Index} {{ {Expanded(one.Item).Replace("NAMESPACE", $"C{one.Index}")} }}"
+            );
         var generators = Assembly
             .LoadFrom(Path.Combine(AppContext.BaseDirectory, "generator", "Orleans.CodeGenerator.dll"))
             .GetTypes()
@@ -67,13 +77,13 @@ internal sealed partial class CompiledRelease
         CSharpGeneratorDriver
             .Create(generators)
             .RunGeneratorsAndUpdateCompilation(
-                CSharpCompilation.Create("Shop", [CSharpSyntaxTree.ParseText(Usings + source)], References, options),
+                CSharpCompilation.Create("Shop", [Parse(sources[true])], References, options),
                 out var compilation,
                 out var found
             );
 
         // Each serializer in this process would otherwise find the assembly by itself.
-        foreach (var tree in compilation.SyntaxTrees.Where(static one => one.FilePath is not ""))
+        foreach (var tree in compilation.SyntaxTrees.Where(static one => $"{one}".Contains("ApplicationPart")))
         {
             var text = string.Join(
                 '\n',
@@ -82,6 +92,7 @@ internal sealed partial class CompiledRelease
             compilation = compilation.ReplaceSyntaxTree(tree, CSharpSyntaxTree.ParseText(text));
         }
 
+        compilation = compilation.AddSyntaxTrees(Parse(sources[false]));
         var image = new MemoryStream();
         var errors = found
             .Concat(compilation.Emit(image).Diagnostics)
@@ -92,9 +103,16 @@ internal sealed partial class CompiledRelease
         _assembly = new AssemblyLoadContext(name: null).LoadFromStream(image);
         IServiceCollection hooks = new ServiceCollection();
         _assembly.GetTypes().Where(static one => one.Name is "H").ToList().ForEach(one => hooks.AddSingleton(one));
+
+        // Json.NET reads only the classes that Orleans allows, which are otherwise those with codecs.
+        var serializable = _assembly
+            .GetTypes()
+            .Where(static one => one.IsDefined(typeof(GenerateSerializerAttribute), inherit: false))
+            .Select(static one => one.FullName!);
         _services = hooks
             .AddLogging()
             .AddSerializer(serializer => serializer.AddAssembly(_assembly))
+            .Configure<TypeManifestOptions>(manifest => manifest.AllowedTypes.UnionWith(serializable))
             .AddSingleton<TypeResolver>(new Resolver(_assembly))
             .BuildServiceProvider();
     }
@@ -139,6 +157,9 @@ internal sealed partial class CompiledRelease
             _services
         );
     }
+
+    private static SyntaxTree Parse(IEnumerable<string> namespaces) =>
+        CSharpSyntaxTree.ParseText(Usings + string.Concat(namespaces));
 
     private static string Expanded(string source) =>
         Member()

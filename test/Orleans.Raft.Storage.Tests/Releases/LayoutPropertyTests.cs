@@ -7,8 +7,6 @@ namespace Orleans.Raft.Storage.Tests.Releases;
 /// </summary>
 public sealed class LayoutPropertyTests
 {
-    private const int Pairs = 150;
-
     // Each type with values for it, the default first.
     private static readonly Dictionary<string, string[]> Types = new()
     {
@@ -39,20 +37,26 @@ public sealed class LayoutPropertyTests
         "(int, X)|(1, #)|s.V.Item2",
     ];
 
-    private static readonly Lazy<(Pair[] All, CompiledRelease First, CompiledRelease Next)> Generated = new(static () =>
-    {
-        var random = new Random(108);
-        Pair[] all = [.. Enumerable.Range(0, Pairs).Select(_ => Generate(random))];
-        return (all, new(all.Select(static one => one.First)), new(all.Select(static one => one.Next)));
-    });
+    private static readonly Lazy<Generated> Few = new(static () => Generate(pairs: 24));
+    private static readonly Lazy<Generated> Many = new(static () => Generate(pairs: 150));
 
     [Theory]
     [InlineData(CompiledRelease.Binary)]
     [InlineData(CompiledRelease.Newtonsoft)]
     [InlineData(CompiledRelease.SystemText)]
-    public async Task A_release_is_refused_if_a_value_would_be_misread_and_hardly_ever_otherwise(char serializer)
+    public Task A_release_is_refused_if_a_value_would_be_misread_and_hardly_ever_otherwise(char serializer) =>
+        JudgeAsync(Few.Value, serializer);
+
+    [Theory]
+    [Trait("Suite", "Nightly")]
+    [InlineData(CompiledRelease.Binary)]
+    [InlineData(CompiledRelease.Newtonsoft)]
+    [InlineData(CompiledRelease.SystemText)]
+    public Task So_it_is_for_many_more_pairs(char serializer) => JudgeAsync(Many.Value, serializer);
+
+    private static async Task JudgeAsync(Generated generated, char serializer)
     {
-        var (all, first, next) = Generated.Value;
+        var (all, first, next) = generated;
         var (harmful, harmless) = (0, 0);
         var needless = new List<string>();
         foreach (var (number, pair) in all.Index())
@@ -72,8 +76,8 @@ public sealed class LayoutPropertyTests
         }
 
         // A value may come out right by chance, as when two swapped members are equal.
-        Assert.True(harmful > Pairs / 10 && harmless > Pairs / 3, $"{harmful} harmful, {harmless} harmless");
-        Assert.True(needless.Count <= harmless / 20, string.Join("\n\n", needless));
+        Assert.True(harmful > all.Length / 10 && harmless > all.Length / 3, $"{harmful} harmful, {harmless} harmless");
+        Assert.True(needless.Count <= Math.Max(1, harmless / 20), string.Join("\n\n", needless));
     }
 
     private static string ShowOrFail(Func<object?> show)
@@ -86,6 +90,13 @@ public sealed class LayoutPropertyTests
         {
             return exception.GetType().Name;
         }
+    }
+
+    private static Generated Generate(int pairs)
+    {
+        var random = new Random(108);
+        Pair[] all = [.. Enumerable.Range(0, pairs).Select(_ => Generate(random))];
+        return new(all, new(all.Select(static one => one.First)), new(all.Select(static one => one.Next)));
     }
 
     private static Pair Generate(Random random)
@@ -174,4 +185,6 @@ public sealed class LayoutPropertyTests
     private sealed record Member(int Id, string Name, string Type, string? Origin, string? Initial = null);
 
     private sealed record Pair(string First, string Next);
+
+    private sealed record Generated(Pair[] All, CompiledRelease First, CompiledRelease Next);
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.RegularExpressions;
 using Orleans.Configuration;
 using Xunit;
@@ -11,7 +12,8 @@ namespace Orleans.Raft.Storage.Tests.Releases;
 /// A verdict is <c>+</c> if all releases start, <c>-</c> if the last is refused, <c>w</c> if the write of the first
 /// fails, and <c>.</c> if the case is not for that serializer. The first release stores the case's state, after
 /// that of <c>T.Before</c> if there is one. A release that starts must also read and write it, and be rolled back,
-/// unless its verdict is <c>&gt;</c>.
+/// unless its verdict is <c>&gt;</c>. The binary serializer needs generated code, which is slow to make, so the gate has
+/// its verdict only for the common changes and for every eighth case.
 /// </remarks>
 public sealed class LayoutTests
 {
@@ -60,6 +62,23 @@ public sealed class LayoutTests
         [G] class S { [System.CodeDom.Compiler.GeneratedCode("tool", null)] [0] int V {;}
             string _unknown; public S Set() { _unknown = "x"; return this; } }
         """;
+
+    private static readonly string[] AlwaysInGate =
+    [
+        "added",
+        "removed",
+        "widened",
+        "renamed",
+        "another id",
+        "id used again",
+        "record",
+        "unsigned",
+        "parameter inserted",
+        "enum value inserted",
+        "subclass renamed",
+        "forgotten id",
+        "inside List<L>",
+    ];
 
     private static readonly Case[] Cases =
     [
@@ -1025,67 +1044,24 @@ public sealed class LayoutTests
         new("union, value without a sign of its case", "..w", "new() { V = new Cat(null) }", Classified + Before(Tom)),
     ];
 
-    private static readonly Lazy<CompiledRelease[]> Releases = new(static () =>
-        [
-            .. Enumerable
-                .Range(0, Cases.Max(static one => one.Sources.Length))
-                .Select(static at => new CompiledRelease(
-                    Cases.Select(one =>
-                        at == 0
-                            ? $"{one.Sources[0]} public static partial class T "
-                                + $"{{ public static S Make() => {one.State}; }}"
-                            : one.Sources.ElementAtOrDefault(at) ?? ""
-                    )
-                )),
-        ]
-    );
+    private static readonly ConcurrentDictionary<(bool, bool), Lazy<CompiledRelease[]>> Compiled = new();
 
-    public static TheoryData<string> Names => [.. Cases.Select(static one => one.Name)];
+    public static TheoryData<string, char> InGate =>
+        RunsWhere((number, serializer) => serializer is not CompiledRelease.Binary || IsBinaryInGate(number));
+
+    public static TheoryData<string, char> AtNight =>
+        RunsWhere((number, serializer) => serializer is CompiledRelease.Binary && IsBinaryAtNight(number));
 
     [Theory]
-    [MemberData(nameof(Names))]
-    public async Task A_change_starts_exactly_if_it_keeps_the_stored_values(string name)
-    {
-        var number = Array.FindIndex(Cases, one => one.Name == name);
-        foreach (
-            var (serializer, expected) in Serializers
-                .Zip(Cases[number].Verdicts)
-                .Where(static one => one.Second is not '.')
-        )
-        {
-            var deployments = new Deployments(number, serializer);
-            var fault = await deployments.StartAsync(Releases.Value[0]);
-            Assert.True(fault is null, $"{serializer}: {fault}");
-            Assert.True(
-                Releases.Value[0].Call(number, "Before") is not { } before
-                    || deployments.TryAdd(Releases.Value[0], before),
-                $"{serializer}"
-            );
-            var isWritten = deployments.TryAdd(Releases.Value[0], Releases.Value[0].Call(number, "Make")!);
-            string? refusal = null;
-            foreach (var release in Releases.Value[1..Cases[number].Sources.Length])
-            {
-                Assert.Null(refusal);
-                refusal = await deployments.StartAsync(release);
-            }
+    [MemberData(nameof(InGate))]
+    public Task A_change_starts_exactly_if_it_keeps_the_stored_values(string name, char serializer) =>
+        JudgeAsync(name, serializer, isNightly: false);
 
-            Assert.True(
-                (expected is '>' ? '+' : expected)
-                    == (
-                        !isWritten ? 'w'
-                        : refusal is null ? '+'
-                        : '-'
-                    ),
-                $"{serializer} should have {expected}. Written: {isWritten}. {refusal}"
-            );
-            if (expected is '+' && Releases.Value[..Cases[number].Sources.Length] is [.., var previous, var last])
-            {
-                Assert.True(deployments.TryAdd(last, deployments.Read(last, 0)), $"{serializer} is not written again");
-                refusal = await deployments.StartAsync(previous);
-                Assert.True(refusal is null, $"{serializer} is not rolled back: {refusal}");
-            }
-        }
-    }
+    [Theory]
+    [Trait("Suite", "Nightly")]
+    [MemberData(nameof(AtNight))]
+    public Task So_do_the_other_changes_with_the_binary_serializer(string name, char serializer) =>
+        JudgeAsync(name, serializer, isNightly: true);
 
     // Orleans' generator does not compile a union for the binary serializer.
     [Fact]
@@ -1093,7 +1069,7 @@ public sealed class LayoutTests
     {
         var number = Array.FindIndex(Cases, static one => one.Name == "union, case added");
 
-        var refusal = await new Deployments(number, CompiledRelease.Newtonsoft).StartAsync(Releases.Value[0]);
+        var refusal = await new Deployments(number, CompiledRelease.Newtonsoft).StartAsync(ReleasesOf(number)[0]);
 
         Assert.Contains($"C{number}.U", refusal);
     }
@@ -1102,7 +1078,7 @@ public sealed class LayoutTests
     public async Task Accepting_a_loss_names_one_change()
     {
         var number = Array.FindIndex(Cases, static one => one.Name == "inside List<L>");
-        var (first, next) = (Releases.Value[0], Releases.Value[1]);
+        var (first, next) = (ReleasesOf(number)[0], ReleasesOf(number)[1]);
         var deployments = new Deployments(number, CompiledRelease.Binary);
         await deployments.StartAsync(first);
         deployments.TryAdd(first, first.Call(number, "Make")!);
@@ -1126,16 +1102,83 @@ public sealed class LayoutTests
     {
         var number = Array.FindIndex(Cases, static one => one.Name == "unsigned");
         var deployments = new Deployments(number, CompiledRelease.Binary);
-        await deployments.StartAsync(Releases.Value[0]);
-        Assert.Null(await deployments.StartAsync(Releases.Value[1]));
+        await deployments.StartAsync(ReleasesOf(number)[0]);
+        Assert.Null(await deployments.StartAsync(ReleasesOf(number)[1]));
 
-        deployments.TryAdd(Releases.Value[0], Releases.Value[0].Call(number, "Make")!);
+        deployments.TryAdd(ReleasesOf(number)[0], ReleasesOf(number)[0].Call(number, "Make")!);
 
         Assert.Equal(
             $"C{number}.S.Cents",
-            Assert.Single(deployments.ViewOf(Releases.Value[1]).FindMisread(deployments.Stored[0])).Place
+            Assert.Single(deployments.ViewOf(ReleasesOf(number)[1]).FindMisread(deployments.Stored[0])).Place
         );
-        Assert.Empty(deployments.ViewOf(Releases.Value[0]).FindMisread(deployments.Stored[0]));
+        Assert.Empty(deployments.ViewOf(ReleasesOf(number)[0]).FindMisread(deployments.Stored[0]));
+    }
+
+    private static bool IsBinaryInGate(int number) =>
+        Cases[number].Verdicts[0] is not '.' && (number % 8 == 0 || AlwaysInGate.Contains(Cases[number].Name));
+
+    private static bool IsBinaryAtNight(int number) => Cases[number].Verdicts[0] is not '.' && !IsBinaryInGate(number);
+
+    private static TheoryData<string, char> RunsWhere(Func<int, char, bool> isIncluded)
+    {
+        var runs = new TheoryData<string, char>();
+        foreach (var (number, one) in Cases.Index())
+        {
+            foreach (var (serializer, verdict) in Serializers.Zip(one.Verdicts))
+            {
+                if (verdict is not '.' && isIncluded(number, serializer))
+                {
+                    runs.Add(one.Name, serializer);
+                }
+            }
+        }
+
+        return runs;
+    }
+
+    // The layout of a member of the type object has all classes of its assembly, so such cases get a small one.
+    private static CompiledRelease[] ReleasesOf(int number, bool isNightly = false)
+    {
+        var reachesAll = Cases[number].ReachesAll;
+        return Compiled.GetOrAdd((reachesAll, isNightly), _ => new(Compile)).Value;
+
+        CompiledRelease[] Compile()
+        {
+            var count = Cases.Where(IsIncluded).Max(static one => one.Sources.Length);
+            var sources = Enumerable
+                .Range(0, count)
+                .Select(at => Cases.Select(one => IsIncluded(one) ? one.SourceOf(at) : ""));
+            return [.. sources.Select(all => new CompiledRelease(all, isNightly ? IsBinaryAtNight : IsBinaryInGate))];
+        }
+
+        bool IsIncluded(Case one) => one.ReachesAll == reachesAll;
+    }
+
+    private static async Task JudgeAsync(string name, char serializer, bool isNightly)
+    {
+        var number = Array.FindIndex(Cases, one => one.Name == name);
+        var expected = Cases[number].Verdicts[Serializers.IndexOf(serializer)];
+        var releases = ReleasesOf(number, isNightly)[..Cases[number].Sources.Length];
+        var first = releases[0];
+        var deployments = new Deployments(number, serializer);
+        Assert.Null(await deployments.StartAsync(first));
+        Assert.True(first.Call(number, "Before") is not { } before || deployments.TryAdd(first, before));
+        var isWritten = deployments.TryAdd(first, first.Call(number, "Make")!);
+        string? refusal = null;
+        foreach (var release in releases[1..])
+        {
+            Assert.Null(refusal);
+            refusal = await deployments.StartAsync(release);
+        }
+
+        Assert.Equal(expected is not 'w', isWritten);
+        Assert.True(expected is 'w' || (expected is '-') == (refusal is not null), refusal ?? "It has started.");
+        if (expected is '+' && releases is [.., var previous, var last])
+        {
+            Assert.True(deployments.TryAdd(last, deployments.Read(last, 0)), "It is not written again.");
+            refusal = await deployments.StartAsync(previous);
+            Assert.True(refusal is null, $"It is not rolled back: {refusal}");
+        }
     }
 
     private static string Holding(string type) => $"[G] class S {{ [0] {type} V {{;}} }}";
@@ -1268,5 +1311,13 @@ public sealed class LayoutTests
             Holding(type) + more + Swapped
         );
 
-    private sealed record Case(string Name, string Verdicts, string State, params string[] Sources);
+    private sealed record Case(string Name, string Verdicts, string State, params string[] Sources)
+    {
+        public bool ReachesAll => Sources.Any(static one => one.Contains("object") || one.Contains(Generic));
+
+        public string SourceOf(int release) =>
+            release == 0
+                ? $"{Sources[0]} public static partial class T {{ public static S Make() => {State}; }}"
+                : Sources.ElementAtOrDefault(release) ?? "";
+    }
 }
