@@ -141,7 +141,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="RaftProblem", kind="link-cut"}', value: 1 }
 
-  - name: So does a link for which no witness is found
+  - name: So does a link for which no intermediary is found
     interval: 1m
     input_series:
       - series: up{job="orleans-raft", instance="s1"}

@@ -8,7 +8,7 @@ namespace Orleans.Raft;
 public static class RaftClusterClientExtensions
 {
     /// <summary>
-    /// The reader of a Raft grain storage, for queries and feeds. It needs no setup in a client, and works with any
+    /// The reader of a Raft grain storage, for queries and state feeds. It needs no setup in a client, and works with any
     /// clustering. In a silo that has the provider, it reads directly, also what is closed to clients. It is cheap to
     /// get, and can be shared among threads.
     /// </summary>

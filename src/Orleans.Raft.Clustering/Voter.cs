@@ -117,7 +117,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         : _voters.All.Select(static link => link.Refusal).FirstOrDefault(static refusal => refusal is not null)
             ?? (
                 Replica is not null ? ""
-                : _silo.Introduction.IsDone ? "it has only just joined the voters' group"
+                : _silo.Registration.IsDone ? "it has only just joined the voters' group"
                 : _silo.Progress.WaitsFor
             );
 
@@ -521,7 +521,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
 
         if (!isSameName && catalog.BindingOf(newcomer) is null)
         {
-            return Answer.Busy($"{request.Name} has not introduced itself yet");
+            return Answer.Busy($"{request.Name} has not registered yet");
         }
 
         MetaCommand command = isSameName
@@ -539,7 +539,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             .ConfigureAwait(false);
         if (refusal is not null && isSameName)
         {
-            // The newcomer may have introduced itself since the catalog was read, which begins the same replacement.
+            // The newcomer may have registered since the catalog was read, which begins the same replacement.
             catalog = await _silo.Control.ReadAsync(cancellationToken).ConfigureAwait(false);
             if (catalog.BindingOf(newcomer)?.Store == store)
             {
@@ -630,8 +630,8 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     {
         try
         {
-            // A refusal can come with the introduction or without it, so it is read afterwards.
-            var isIntroduced = _silo.Introduction.IsDone;
+            // A refusal can come with the registration or without it, so it is read afterwards.
+            var isRegistered = _silo.Registration.IsDone;
             if (_silo.Progress.Refusal is not null)
             {
                 // A refused directory records no start. The table judges by the counter alone: it would take an earlier
@@ -640,7 +640,7 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
                 return true;
             }
 
-            if (!isIntroduced || !_silo.Groups.TryFind(CatalogGroups.MetaId, out var group))
+            if (!isRegistered || !_silo.Groups.TryFind(CatalogGroups.MetaId, out var group))
             {
                 return false;
             }

@@ -14,13 +14,13 @@ namespace Orleans.Raft.Migration;
 /// </summary>
 internal sealed class RowOwners(RaftMoveContext context, CancellationToken cancellationToken)
 {
-    private readonly StateTypeResolver _classes = context.Migration.Classes;
+    private readonly StateTypeResolver _classes = context.Move.Classes;
     private readonly GrainKeys _grains = new(context.Services);
-    private readonly OtherProviders _providers = new(context.Migration);
+    private readonly OtherProviders _providers = new(context.Move);
     private readonly HashSet<(GrainType, string)> _checked = [];
     private readonly Dictionary<(string Name, string Class, bool IsScalar), GrainType[]> _types = [];
     private readonly ILookup<string, RaftMovedState> _byName = context
-        .States.Concat(context.Migration.Classes.Generic)
+        .States.Concat(context.Move.Classes.Generic)
         .ToLookup(static state => state.StateName);
 
     /// <summary>The ids for a row whose key has a state's name and the text of a grain id.</summary>
@@ -180,7 +180,7 @@ internal sealed class RowOwners(RaftMoveContext context, CancellationToken cance
         {
             return !_classes.IsKnown(id)
                 || await IsForeignAsync(id, token)
-                || (await _classes.Find(id).Class.ReadAsync(context.Migration.Other, id, token)).Exists;
+                || (await _classes.Find(id).Class.ReadAsync(context.Move.Other, id, token)).Exists;
         }
         catch (RaftUnavailableException)
         {
@@ -191,7 +191,7 @@ internal sealed class RowOwners(RaftMoveContext context, CancellationToken cance
     // The row has no grain type, so it would be copied under any that is declared, also a mistyped one.
     private void RequireReader(RaftStateId id)
     {
-        var declared = context.Migration.Declared;
+        var declared = context.Move.Declared;
         if (
             !declared.IsOutward
             && IsAccepted(id) is not false
@@ -220,7 +220,7 @@ internal sealed class RowOwners(RaftMoveContext context, CancellationToken cance
                     && (id.StateName == grain.FullName || id.StateName.Split('[')[0] != grain.FullName!.Split('[')[0])
                     && StateTypeResolver
                         .StatesOf(grain, context.Services)
-                        .Where(one => one.Name == id.StateName && one.Provider == context.Migration.Provider)
+                        .Where(one => one.Name == id.StateName && one.Provider == context.Move.Provider)
                         .All(one => one.Type == _classes.Find(id).Class.Type)
                 );
         }
@@ -233,7 +233,7 @@ internal sealed class RowOwners(RaftMoveContext context, CancellationToken cance
 
     // Null without a rule.
     private bool? IsAccepted(RaftStateId id) =>
-        context.Migration.Declared.OwnerRuleOf(id)?.Invoke(context.Migration.RestoreKey(id).GrainId);
+        context.Move.Declared.OwnerRuleOf(id)?.Invoke(context.Move.RestoreKey(id).GrainId);
 
     private async ValueTask<bool> IsForeignAsync(RaftStateId id, CancellationToken token) =>
         _classes.IsKnown(id) && !await _providers.LeadsHereAsync(id, token);

@@ -18,7 +18,7 @@ internal sealed class DropRoutes : IAdminRoutes
         var name = call.Required("family");
         call.Silo.Status.FindFamily(name);
         await call.Silo.Status.RequireCatalogAsync(call.Aborted);
-        await RequireNoMigrationAsync(call, name);
+        await RequireNoMoveAsync(call, name);
         var plan = await call.Silo.Local.Opened.Drops.PlanAsync(name, call.Aborted);
         var places = call.Silo.Services.GetService<BackupService>() is { } service
             ? await service.Peers.ListAsync()
@@ -48,11 +48,11 @@ internal sealed class DropRoutes : IAdminRoutes
     }
 
     // The other storage may still lack acknowledged writes.
-    private static async Task RequireNoMigrationAsync(AdminCall call, string name)
+    private static async Task RequireNoMoveAsync(AdminCall call, string name)
     {
         if (
             ClusterMetadataStore.Of(call.Silo.Services) is { } metadataStore
-            && (await metadataStore.ReadAsync(call.Aborted)).MigrationOf(name)
+            && (await metadataStore.ReadAsync(call.Aborted)).MoveOf(name)
                 is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning }
         )
         {
@@ -66,7 +66,7 @@ internal sealed class DropRoutes : IAdminRoutes
         var drops = call.Silo.Local.Opened.Drops;
         call.Silo.Status.FindFamily(name);
         call.Silo.Jobs.RequireRoom();
-        await RequireNoMigrationAsync(call, name);
+        await RequireNoMoveAsync(call, name);
         var plan = await drops.DropAsync(name, call.Required("confirmation"), call.Aborted);
         return call.StartJob("group-drop", $"Drop {name}", async job =>
         {

@@ -180,7 +180,7 @@ internal sealed class OrphanRoutes : IAdminRoutes
             // A provider that has moved out has no states of its own. If it is named, its listing says so.
             Stores = Array.FindAll(stores, store =>
                 provider is not null
-                || ClusterMetadataStore.Of(services)?.Known.MigrationOf(store.Provider) is not { IsWhole: false }
+                || ClusterMetadataStore.Of(services)?.Known.MoveOf(store.Provider) is not { IsWhole: false }
             ),
         };
         orphans.RequireUnused(await orphans.Classes.RefreshAsync(call.Aborted), "Nothing was deleted.");

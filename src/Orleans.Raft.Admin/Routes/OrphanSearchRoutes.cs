@@ -24,9 +24,7 @@ internal sealed class OrphanSearchRoutes : IAdminRoutes
         await using var abort = call.Aborted.Register(limit.Cancel);
         var stores = StateStore
             .Select(services, null)
-            .Where(store =>
-                ClusterMetadataStore.Of(services)?.Known.MigrationOf(store.Provider) is not { IsWhole: false }
-            );
+            .Where(store => ClusterMetadataStore.Of(services)?.Known.MoveOf(store.Provider) is not { IsWhole: false });
         (string Kind, Task<Orphan[]> Finding)[] searches =
         [
             .. stores.Select(store => ("states", FindAsync(store, classes, call.Silo.Time, limit.Token))),

@@ -48,7 +48,7 @@ internal sealed class StateImportRoutes : IAdminRoutes
         var counts = new List<RaftImportProgress>();
         foreach (var own in rows)
         {
-            MigrationHost.RequireWhole(services, own.Key);
+            MoveHost.RequireWhole(services, own.Key);
         }
 
         try

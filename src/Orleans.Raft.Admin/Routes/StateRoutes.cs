@@ -115,7 +115,7 @@ internal sealed class StateRoutes : IAdminRoutes
             : providers.FindAll(static one => one != "PubSubStore") is [var only] ? only
             : throw new AdminException(
                 400,
-                $"Each provider has a feed of its own. Name one of: {MessageText.List(providers)}."
+                $"Each provider has a state feed of its own. Name one of: {MessageText.List(providers)}."
             );
         var catalog = call.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(provider);
         var page = await catalog.ChangesAsync(call.Optional("cursor"), call.Aborted);

@@ -7,7 +7,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Admin;
 
 /// <summary>
-/// Makes the lines of an export or of the feed, each of which imports to an equal state. JSON can hold less than a
+/// Makes the lines of an export or of the state feed, each of which imports to an equal state. JSON can hold less than a
 /// serializer does, and that depends on the value: an object may be shared, or be of a derived class. So each value is
 /// imported on trial, and the line gets the stored bytes unless the result is equal.
 /// </summary>

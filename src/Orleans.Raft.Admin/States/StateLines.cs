@@ -113,7 +113,7 @@ internal sealed class StateLines(
             ?? throw Wrong("The line is not a JSON object.");
     }
 
-    // Null for a line with which the feed only tells its position.
+    // Null for a line with which the state feed only tells its position.
     private (string, ImportRow)? Read(ReadOnlySpan<byte> line, long number)
     {
         GrainId grain = default;

@@ -101,7 +101,7 @@ internal sealed class StateStore(IServiceProvider services, string provider)
     /// <summary>The kinds that have states, of one grain type or of all, in the order of their keys.</summary>
     public async Task<IEnumerable<StateKind>> FindKindsAsync(string? type, CancellationToken cancellationToken)
     {
-        MigrationHost.RequireWhole(services, provider);
+        MoveHost.RequireWhole(services, provider);
 
         // Without the two bytes that give the length of the state name.
         var prefix = type is null ? [] : new StateKind(this, type, "").KeyOf("")[..^2];

@@ -22,5 +22,5 @@ internal sealed record LinkView(string From, string To, double? RoundTripMs, str
                     ? TimeSpan.FromTicks(link.SlowTripTicks).TotalMilliseconds
                     : null,
             }
-            : new(silo, link.Peer, null, link.Error, link.Witness.Length > 0 ? link.Witness : null);
+            : new(silo, link.Peer, null, link.Error, link.Intermediary.Length > 0 ? link.Intermediary : null);
 }

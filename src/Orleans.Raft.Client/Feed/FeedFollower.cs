@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace Orleans.Raft;
 
 /// <summary>
-/// Turns the single pages of a feed into an endless sequence, in a silo or in a client. Reading a page changes nothing
+/// Turns the single pages of a state feed into an endless sequence, in a silo or in a client. Reading a page changes nothing
 /// for the consumer, whose position is only in its cursor. So a page that fails is simply requested again.
 /// </summary>
 internal static class FeedFollower

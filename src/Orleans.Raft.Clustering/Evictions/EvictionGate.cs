@@ -169,7 +169,7 @@ internal sealed partial class EvictionGate(
         watched.SiloContact = watched.SiloContact.After(
             node.Time.GetElapsedTime(watched.LookedAt, now),
             connections.AreKnown ? connections.SilenceOf(silo) : null,
-            hasWitness: storage?.Invoke()?.Peers.IsCut(name) is true,
+            hasIntermediary: storage?.Invoke()?.Peers.IsCut(name) is true,
             hearsVoters
         );
         watched.LookedAt = now;

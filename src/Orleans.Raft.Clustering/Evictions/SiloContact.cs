@@ -3,7 +3,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// <summary>What this silo has lately heard of another.</summary>
 /// <param name="Silence">For how long this silo has listened in vain.</param>
 /// <param name="IsOpen">A connection that has brought a message is open.</param>
-/// <param name="WasClosed">All such connections have closed, and no witness has reached the silo since.</param>
+/// <param name="WasClosed">All such connections have closed, and no intermediary has reached the silo since.</param>
 internal readonly record struct SiloContact(TimeSpan Silence, bool IsOpen, bool WasClosed)
 {
     // A longer time between two looks means that this silo itself stood still.
@@ -15,15 +15,15 @@ internal readonly record struct SiloContact(TimeSpan Silence, bool IsOpen, bool 
     /// </summary>
     /// <param name="step">The time since the last look.</param>
     /// <param name="sinceMessage">The age of the last message on an open connection; null if there is none.</param>
-    /// <param name="hasWitness">Another silo reaches it, although this one does not.</param>
+    /// <param name="hasIntermediary">Another silo reaches it, although this one does not.</param>
     /// <param name="hearsVoters">This silo hears at least half of the voters.</param>
-    public SiloContact After(TimeSpan step, TimeSpan? sinceMessage, bool hasWitness, bool hearsVoters)
+    public SiloContact After(TimeSpan step, TimeSpan? sinceMessage, bool hasIntermediary, bool hearsVoters)
     {
         var silence = hearsVoters ? Silence + Shorter(step, LongestStep) : Silence;
         return new SiloContact(
-            hasWitness ? TimeSpan.Zero : Shorter(silence, sinceMessage ?? silence),
+            hasIntermediary ? TimeSpan.Zero : Shorter(silence, sinceMessage ?? silence),
             IsOpen: sinceMessage is not null,
-            WasClosed: sinceMessage is null && (IsOpen || WasClosed) && !hasWitness
+            WasClosed: sinceMessage is null && (IsOpen || WasClosed) && !hasIntermediary
         );
     }
 

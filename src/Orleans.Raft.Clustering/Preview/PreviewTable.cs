@@ -92,8 +92,8 @@ internal static class PreviewTable
             catalog.PlacementOf(CatalogGroups.MetaId)!.Replicas
         )
         {
-            // Directories of that release don't record their introductions.
-            Introduced = null,
+            // Directories of that release don't record their registrations.
+            Registered = null,
         };
 
     private static async Task SaveAsync(

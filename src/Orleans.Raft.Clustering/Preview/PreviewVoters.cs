@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Clustering;
 internal static class PreviewVoters
 {
     /// <summary>
-    /// Whether the catalog is still derived from the group's configuration. True until the first silo introduces
+    /// Whether the catalog is still derived from the group's configuration. True until the first silo registers
     /// itself, which happens after all entries of the earlier release; from then on the configuration follows the
     /// catalog.
     /// </summary>

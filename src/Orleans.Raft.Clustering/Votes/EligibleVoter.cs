@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 
 namespace Orleans.Raft.Storage.Clustering;
 
-/// <summary>A silo that has introduced itself to the voters' group, as the planner of votes sees it.</summary>
+/// <summary>A silo that has registered with the voters' group, as the planner of votes sees it.</summary>
 /// <param name="Binding">The silo in the group's catalog.</param>
 /// <param name="Seen">What was found of it.</param>
 /// <param name="Placement">The group's replicas in the catalog.</param>

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Clustering;
 /// Decides which silos vote (docs/safety/voters.md#moving-votes). A pure function of the catalog of the voters'
 /// group and of what the silos have reported.
 /// <para>
-/// Every silo that its own <c>Voters</c> name is an eligible silo: it listens, and introduces itself to the group. An
+/// Every silo that its own <c>Voters</c> name is an eligible silo: it listens, and registers with the group. An
 /// eligible silo with a replica of the group is a voter, and any other one is a spare. A vote moves as any replica
 /// does: the planner changes the catalog, and the group's leader carries that out. There are two reasons for a move. A
 /// dead voter is replaced by any spare, whatever the lists say. All other moves follow the configuration, and wait

@@ -67,8 +67,7 @@ internal sealed record BackupMetadata : ClusterMetadata
 
     /// <summary>Whether another storage has records of a family (docs/safety/moves.md#backups-of-moves).</summary>
     public bool IsElsewhere(IBackupFamily family) =>
-        family.FollowsMigrations
-        && (MigrationOf(family.Name) is { } migration ? !migration.IsWhole : family.MigrationCall is not null);
+        family.FollowsMoves && (MoveOf(family.Name) is { } move ? !move.IsWhole : family.MoveCall is not null);
 
     public RaftBackupOrigin? OriginOf(Guid cluster) => Lineage?.Cluster == cluster ? Lineage.Origin : null;
 

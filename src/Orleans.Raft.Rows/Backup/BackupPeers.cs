@@ -173,7 +173,7 @@ internal sealed class BackupPeers(BackupContext silo)
             Kind.Describe => new BackupAnswer
             {
                 Families = { silo.Families.Select(static family => family.Name) },
-                MoveCalls = { silo.Families.Select(static family => family.MigrationCall).OfType<string>() },
+                MoveCalls = { silo.Families.Select(static family => family.MoveCall).OfType<string>() },
                 Runs = { silo.Runs.Keys.Union(silo.Runs.Values).Select(static run => run.ToBytes()) },
             },
             Kind.Follow => await FollowHereAsync(request.Number, limit.Token),

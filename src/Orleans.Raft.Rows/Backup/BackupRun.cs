@@ -239,7 +239,7 @@ internal sealed class BackupRun(
         try
         {
             _groups = await _owners.ListAsync(cancellationToken);
-            var epochs = await CountMigrationEpochsAsync(cancellationToken);
+            var epochs = await CountMoveEpochsAsync(cancellationToken);
             if (FindSwitch() is { } switching)
             {
                 return (null, switching);
@@ -252,8 +252,7 @@ internal sealed class BackupRun(
             }
 
             (moment, failure) = await _barrier.TryAsync(_groups, hold);
-            failure ??=
-                await CountMigrationEpochsAsync(cancellationToken) == epochs ? null : "a move has changed its phase";
+            failure ??= await CountMoveEpochsAsync(cancellationToken) == epochs ? null : "a move has changed its phase";
             failure ??= await _owners.WhyIncompleteAsync(_groups, moment!.BarrierId, cancellationToken);
             if (step is not null && failure is null)
             {
@@ -281,14 +280,14 @@ internal sealed class BackupRun(
     }
 
     // The sum rises with each change of a phase. Only a cluster with a move needs the catalog's majority for that.
-    private async Task<long> CountMigrationEpochsAsync(CancellationToken cancellationToken)
+    private async Task<long> CountMoveEpochsAsync(CancellationToken cancellationToken)
     {
         var known = silo.MetadataStore.Known;
-        var mayMigrate = silo.Families.Any(family =>
-            family.MigrationCall is not null || known.MigrationOf(family.Name) is { Phase: not RaftMovePhase.InRaft }
+        var mayMove = silo.Families.Any(family =>
+            family.MoveCall is not null || known.MoveOf(family.Name) is { Phase: not RaftMovePhase.InRaft }
         );
-        var metadata = mayMigrate ? await silo.MetadataStore.ReadAsync(cancellationToken) : known;
-        return metadata.Moves?.Values.Sum(static migration => migration.Epoch) ?? 0;
+        var metadata = mayMove ? await silo.MetadataStore.ReadAsync(cancellationToken) : known;
+        return metadata.Moves?.Values.Sum(static move => move.Epoch) ?? 0;
     }
 
     private async Task<string[]> FindElsewhereAsync(CancellationToken cancellationToken)
@@ -298,7 +297,7 @@ internal sealed class BackupRun(
         foreach (var family in silo.Families.Where(metadata.IsElsewhere))
         {
             // Records that the family had before it declared its first move are its own.
-            if (metadata.MigrationOf(family.Name) is { Epoch: > 0 } || await family.IsEmptyAsync(cancellationToken))
+            if (metadata.MoveOf(family.Name) is { Epoch: > 0 } || await family.IsEmptyAsync(cancellationToken))
             {
                 names.Add(family.Name);
             }
@@ -409,7 +408,7 @@ internal sealed class BackupRun(
                     _owners.Open(
                         id,
                         moment.BarrierId,
-                        step?.Previous?.Round,
+                        step?.Previous?.Era,
                         _elsewhere.Contains(id.Name),
                         SlotsOf(id),
                         moment.Time
@@ -461,8 +460,7 @@ internal sealed class BackupRun(
         new($"The backup '{backup.Name}' was deleted while it was being written.");
 
     private string? FindSwitch() =>
-        silo.MetadataStore.Known.Moves?.FirstOrDefault(static migration => migration.Value.IsSwitching).Key
-            is { } family
+        silo.MetadataStore.Known.Moves?.FirstOrDefault(static move => move.Value.IsSwitching).Key is { } family
             ? $"the move of '{family}' was switching between its storages"
             : null;
 

@@ -22,10 +22,10 @@ internal interface IBackupFamily
     int FeatureLevel => 0;
 
     /// <summary>The call with which this silo leaves the records to another storage unless a move says otherwise.</summary>
-    string? MigrationCall => null;
+    string? MoveCall => null;
 
     /// <summary>False if this silo serves the records from Raft whatever the state of a former move says.</summary>
-    bool FollowsMigrations => true;
+    bool FollowsMoves => true;
 
     /// <summary>Writes the groups' records in a form that does not depend on the number of groups.</summary>
     /// <param name="destination">The family's file.</param>

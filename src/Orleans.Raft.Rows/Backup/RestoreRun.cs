@@ -161,7 +161,7 @@ internal sealed class RestoreRun(
         if (metadata.IsElsewhere(family))
         {
             return $"The backup has the {part.Kind} of '{part.Name}', but this cluster expects them in another storage. To "
-                + $"restore them, start the silos {(family.MigrationCall is { } call ? $"without {call} and " : "")}with empty "
+                + $"restore them, start the silos {(family.MoveCall is { } call ? $"without {call} and " : "")}with empty "
                 + $"data directories. If the other storage has the current ones, add --skip {part.Name}.";
         }
 

@@ -5,14 +5,14 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Rows;
 
 /// <summary>
-/// The rows that <see cref="ChangeRecords"/> name, as of a backup's barrier entry. The change records of all rounds are
+/// The rows that <see cref="ChangeRecords"/> name, as of a backup's barrier entry. The change records of all eras are
 /// merged, so the rows come in the order of their keys, and each once.
 /// </summary>
 internal static class ChangePages
 {
-    // A page looks at about so many change records, in all rounds together.
+    // A page looks at about so many change records, in all eras together.
     private const int MaxChangeRecords = 1024;
-    private const int LeastChangeRecordsPerRound = 16;
+    private const int LeastChangeRecordsPerEra = 16;
 
     /// <summary>Reads all pages of a group, at least one.</summary>
     /// <exception cref="RaftException">The view is gone, or its change records are not complete.</exception>
@@ -46,18 +46,18 @@ internal static class ChangePages
     /// <summary>Makes one page, on a replica.</summary>
     /// <param name="view">The view at the barrier entry.</param>
     /// <param name="query">What is asked for.</param>
-    /// <param name="lastRound">The view's round.</param>
+    /// <param name="lastEra">The view's era.</param>
     /// <param name="layout">The family's layout.</param>
     /// <param name="owns">Whether the group owns a row. It may still have change records of slots that it has given up.</param>
     public static ChangePage Read(
         QueryView view,
         ChangeQuery query,
-        uint lastRound,
+        uint lastEra,
         IRowLayout layout,
         Func<byte[], bool> owns
     )
     {
-        var (keys, isAll) = NextKeys(view, query, lastRound);
+        var (keys, isAll) = NextKeys(view, query, lastEra);
         var page = new ChangePage { Index = view.Index, IsLast = isAll };
         var bytes = 0L;
         foreach (var key in keys)
@@ -97,29 +97,27 @@ internal static class ChangePages
         return true;
     }
 
-    // If the change records of a round are cut off, the keys are known only up to the last one that was read there.
-    private static (IEnumerable<byte[]> Keys, bool IsAll) NextKeys(QueryView view, ChangeQuery query, uint lastRound)
+    // If the change records of an era are cut off, the keys are known only up to the last one that was read there.
+    private static (IEnumerable<byte[]> Keys, bool IsAll) NextKeys(QueryView view, ChangeQuery query, uint lastEra)
     {
-        var perRound = Math.Max(LeastChangeRecordsPerRound, MaxChangeRecords / (lastRound - query.Since + 1L));
+        var perEra = Math.Max(LeastChangeRecordsPerEra, MaxChangeRecords / (lastEra - query.Since + 1L));
         var keys = new SortedSet<byte[]>(KeyComparer.Instance);
         var bound = default(byte[]);
         byte[] from = query.After.IsEmpty ? [] : [.. query.After.Span, 0];
-        for (var round = query.Since; round <= lastRound; round++)
+        for (var era = query.Since; era <= lastEra; era++)
         {
             var count = 0;
-            var end = bound is null
-                ? ChangeKeys.ChangeRecordOf(round + 1, [])
-                : ChangeKeys.ChangeRecordOf(round, bound);
-            view.Scan(ChangeKeys.ChangeRecordOf(round, from), end, changeRecord =>
+            var end = bound is null ? ChangeKeys.ChangeRecordOf(era + 1, []) : ChangeKeys.ChangeRecordOf(era, bound);
+            view.Scan(ChangeKeys.ChangeRecordOf(era, from), end, changeRecord =>
             {
                 var key = ChangeKeys.RowOf(changeRecord.Key).ToArray();
                 keys.Add(key);
-                if (++count == perRound)
+                if (++count == perEra)
                 {
                     bound = key;
                 }
 
-                return count < perRound;
+                return count < perEra;
             });
         }
 

@@ -10,10 +10,10 @@ namespace Orleans.Raft.Storage.Rows;
 /// </summary>
 /// <remarks>
 /// <para>
-/// A command that changes a row also writes a <b>change record</b>: a row whose key is the current <b>round</b> and the
-/// changed row's key. A row that changes often therefore has one change record in each round. Rounds are numbered alike
+/// A command that changes a row also writes a <b>change record</b>: a row whose key is the current <b>era</b> and the
+/// changed row's key. A row that changes often therefore has one change record in each era. Eras are numbered alike
 /// in all groups, and the silo that takes a backup raises the number just before its barrier entry. The next increment
-/// reads the change records from that round on. Afterwards the earlier rounds are no longer <b>kept</b>, and their
+/// reads the change records from that era on. Afterwards the earlier eras are no longer <b>kept</b>, and their
 /// change records are deleted.
 /// </para>
 /// <para>
@@ -27,24 +27,24 @@ internal sealed class ChangeRecords(ISlotMachine machine)
     // Bounds the time for which one command keeps the replica busy.
     private static int SweptChangeRecords => Platform.Current.Limit(2048);
 
-    // The rounds as of the commands so far. Queries read them from the rows.
-    private (long Generation, ChangeRounds? Rounds) _applied;
+    // The eras as of the commands so far. Queries read them from the rows.
+    private (long Generation, ChangeEras? Eras) _applied;
 
     /// <inheritdoc cref="IStoredStateMachine.Apply"/>
     public ReadOnlyMemory<byte> Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command)
     {
-        var rounds = RoundsOf(rows);
+        var eras = ErasOf(rows);
         if (!ChangeCodec.IsMessage(command))
         {
-            var isRecorded = rounds.IsRecording && machine.AffectsBackups(command);
+            var isRecorded = eras.IsRecording && machine.AffectsBackups(command);
             return machine.Apply(
-                isRecorded ? new RecordingRows(rows, machine.Layout, rounds.Round) : rows,
+                isRecorded ? new RecordingRows(rows, machine.Layout, eras.Era) : rows,
                 position,
                 command
             );
         }
 
-        if (ChangeCodec.TryRead(ChangeCommand.Parser, command) is not { Rounds: not null } decoded)
+        if (ChangeCodec.TryRead(ChangeCommand.Parser, command) is not { Eras: not null } decoded)
         {
             throw new NotSupportedException(
                 $"The command at {position} is for increments, and only a later release knows it. Upgrade this silo."
@@ -55,16 +55,16 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         var constants = machine.StoredConstants.Of(rows);
         if (constants.Slots.IsEmpty)
         {
-            return ChangeCodec.Encode(new ChangeAnswer { Rounds = ChangeRounds.Never });
+            return ChangeCodec.Encode(new ChangeAnswer { Eras = ChangeEras.Never });
         }
 
-        _applied.Rounds = rounds = rounds.RaisedTo(decoded.Rounds);
-        rows.Put(ChangeKeys.Rounds, rounds.ToByteArray());
-        var hasMore = decoded.Sweeps && Sweep(rows, constants, ChangeKeys.ChangeRecordOf(rounds.Kept, []));
-        return ChangeCodec.Encode(new ChangeAnswer { Rounds = rounds, HasStaleChangeRecords = hasMore });
+        _applied.Eras = eras = eras.RaisedTo(decoded.Eras);
+        rows.Put(ChangeKeys.Eras, eras.ToByteArray());
+        var hasMore = decoded.Sweeps && Sweep(rows, constants, ChangeKeys.ChangeRecordOf(eras.Kept, []));
+        return ChangeCodec.Encode(new ChangeAnswer { Eras = eras, HasStaleChangeRecords = hasMore });
     }
 
-    /// <summary>Call it when something else may have written the rounds, as a page of a split does.</summary>
+    /// <summary>Call it when something else may have written the eras, as a page of a split does.</summary>
     public void Reload() => _applied = default;
 
     /// <summary>Answers a <see cref="ChangeQuery"/>.</summary>
@@ -78,34 +78,31 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         }
 
         var view = rows.Views.Find(query.View.ToIdentity());
-        var answer = new ChangeAnswer { Rounds = Decode(view.Get(ChangeKeys.Rounds)) };
-        if (query.PageBytes > 0 && answer.Rounds.Cover(query.Since))
+        var answer = new ChangeAnswer { Eras = Decode(view.Get(ChangeKeys.Eras)) };
+        if (query.PageBytes > 0 && answer.Eras.Cover(query.Since))
         {
             var constants = machine.StoredConstants.Of(view);
-            answer.Page = ChangePages.Read(view, query, answer.Rounds.Round, machine.Layout, key =>
-                Owns(constants, key)
-            );
+            answer.Page = ChangePages.Read(view, query, answer.Eras.Era, machine.Layout, key => Owns(constants, key));
         }
 
         return answer;
     }
 
-    private static ChangeRounds Decode(byte[]? row) =>
-        row is null ? ChangeRounds.Never : ChangeRounds.Parser.ParseFrom(row);
+    private static ChangeEras Decode(byte[]? row) => row is null ? ChangeEras.Never : ChangeEras.Parser.ParseFrom(row);
 
     private ChangeAnswer StatusOf(GenerationRows rows, uint needed)
     {
         if (machine.StoredConstants.Of(rows).Slots.IsEmpty)
         {
-            return new() { Rounds = ChangeRounds.Never };
+            return new() { Eras = ChangeEras.Never };
         }
 
-        var rounds = Decode(rows.Get(ChangeKeys.Rounds));
+        var eras = Decode(rows.Get(ChangeKeys.Eras));
         var from = rows.Get(ChangeKeys.Swept) ?? ChangeKeys.ChangeRecordOf(0, []);
-        var end = ChangeKeys.ChangeRecordOf(Math.Max(needed, rounds.Kept), []);
+        var end = ChangeKeys.ChangeRecordOf(Math.Max(needed, eras.Kept), []);
         return new()
         {
-            Rounds = rounds,
+            Eras = eras,
             HasStaleChangeRecords = from.AsSpan().SequenceCompareTo(end) < 0 && rows.Scan(from, end).Any(),
         };
     }
@@ -142,20 +139,20 @@ internal sealed class ChangeRecords(ISlotMachine machine)
         return slot < 0 || constants.Owns((ushort)slot);
     }
 
-    private ChangeRounds RoundsOf(IScannedRows rows)
+    private ChangeEras ErasOf(IScannedRows rows)
     {
         var generation = rows.Generation;
-        if (_applied.Rounds is null || _applied.Generation != generation)
+        if (_applied.Eras is null || _applied.Generation != generation)
         {
-            _applied = (generation, Decode(rows.Get(ChangeKeys.Rounds)));
+            _applied = (generation, Decode(rows.Get(ChangeKeys.Eras)));
         }
 
-        return _applied.Rounds;
+        return _applied.Eras;
     }
 
-    private sealed class RecordingRows(IScannedRows rows, IRowLayout layout, uint round) : ChangeTrackingRows(rows)
+    private sealed class RecordingRows(IScannedRows rows, IRowLayout layout, uint era) : ChangeTrackingRows(rows)
     {
         protected override byte[]? ChangeRecordOf(ReadOnlySpan<byte> key) =>
-            layout.IsBackedUp(key) ? ChangeKeys.ChangeRecordOf(round, key) : null;
+            layout.IsBackedUp(key) ? ChangeKeys.ChangeRecordOf(era, key) : null;
     }
 }

@@ -25,7 +25,7 @@ internal sealed class BarrierView(IReplicaReads group, Guid barrierId, TimeProvi
     /// <summary>The time of the backup that it belongs to; null if that is not known.</summary>
     public DateTimeOffset? Moment { get; init; }
 
-    /// <summary>For an increment, the first round whose changes are wanted; null if all rows are.</summary>
+    /// <summary>For an increment, the first era whose changes are wanted; null if all rows are.</summary>
     public uint? Since { get; init; }
 
     /// <summary>How many slots it has, which tells its share of the family's rows.</summary>

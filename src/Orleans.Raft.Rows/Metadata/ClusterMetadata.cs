@@ -22,7 +22,7 @@ internal record ClusterMetadata : MetadataObject
 
     /// <summary>The moves of states, by Raft provider; null if there has never been one.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public IReadOnlyDictionary<string, MigrationState>? Moves { get; init; }
+    public IReadOnlyDictionary<string, MoveState>? Moves { get; init; }
 
     // Most clusters have none, and their starts are spared the serializer's first use.
     public static TMetadata Parse<TMetadata>(string text)
@@ -40,14 +40,14 @@ internal record ClusterMetadata : MetadataObject
                 : null
         );
 
-    public MigrationState? MigrationOf(string provider) => Moves?.GetValueOrDefault(provider);
+    public MoveState? MoveOf(string provider) => Moves?.GetValueOrDefault(provider);
 
-    public ClusterMetadata WithMigration(string provider, MigrationState migration) =>
+    public ClusterMetadata WithMove(string provider, MoveState move) =>
         this with
         {
-            Moves = new Dictionary<string, MigrationState>(Moves ?? new Dictionary<string, MigrationState>())
+            Moves = new Dictionary<string, MoveState>(Moves ?? new Dictionary<string, MoveState>())
             {
-                [provider] = migration,
+                [provider] = move,
             },
         };
 }

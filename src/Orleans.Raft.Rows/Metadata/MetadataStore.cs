@@ -75,7 +75,7 @@ internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsFo
 
     /// <summary>The first state of a family's move.</summary>
     /// <exception cref="RaftUnavailableException">The family's groups do not exist yet.</exception>
-    public MigrationState BeginMigration(string family, RaftMovePhase phase, long epoch, bool isOutward) =>
+    public MoveState BeginMove(string family, RaftMovePhase phase, long epoch, bool isOutward) =>
         new(phase, epoch, epoch, isOutward)
         {
             Incarnation = raft.Catalog?.FamilyOf(family)?.Incarnation
@@ -135,9 +135,7 @@ internal abstract class MetadataStore<TMetadata>(IFeatureHost raft, bool waitsFo
         return metadata with
         {
             Moves = metadata
-                .Moves?.Where(migration =>
-                    !CatalogDrops.Has(catalog.Dropped, new(migration.Key, migration.Value.Incarnation, 0))
-                )
+                .Moves?.Where(move => !CatalogDrops.Has(catalog.Dropped, new(move.Key, move.Value.Incarnation, 0)))
                 .ToDictionary(),
         };
     }

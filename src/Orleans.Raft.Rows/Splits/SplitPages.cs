@@ -25,7 +25,7 @@ internal sealed class SplitPages(GenerationRows rows, IRowLayout layout, int pag
     // A page also ends when it has looked at so many times its size, of which it may have taken nothing.
     private const int LookFactor = 8;
 
-    private static readonly byte[] FirstRow = ChangeKeys.Rounds;
+    private static readonly byte[] FirstRow = ChangeKeys.Eras;
     private static readonly byte[] FirstChangeRecord = [ChangeRecordPrefix];
 
     private readonly SplitPage _page = new();

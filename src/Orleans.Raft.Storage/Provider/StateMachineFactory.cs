@@ -21,7 +21,7 @@ internal static class StateMachineFactory
         GrainRowLayout.RowKinds,
         IndexRowKeys.RowKinds,
         OutboxKeys.RowKinds,
-        MigrationRows.RowKinds,
+        MoveRows.RowKinds,
         Tombstones.RowKinds,
         FeedRows.RowKinds,
         ErasureFence.RowKinds,
@@ -39,18 +39,18 @@ internal static class StateMachineFactory
         var storedConstants = new StoredGroupConstants(origin);
         var layout = LayoutOf(origin, serviceId);
         var indexes = new IndexRows();
-        var migration = new MigrationRows(storedConstants, layout, indexes);
+        var move = new MoveRows(storedConstants, layout, indexes);
         var tombstones = new Tombstones(storedConstants, layout);
         var unique = new UniqueCheck(indexes);
         var feed = new FeedRows(storedConstants, origin.Id.Index);
         var erasures = new ErasureFence(storedConstants);
         var writes = new WriteDecider(
             storedConstants,
-            gate: migration,
+            gate: move,
             checks: [tombstones, erasures, unique],
-            effects: [indexes, migration, tombstones, unique, feed]
+            effects: [indexes, move, tombstones, unique, feed]
         );
-        var states = new StateHandler(storedConstants, layout, gate: migration, writes);
+        var states = new StateHandler(storedConstants, layout, gate: move, writes);
         return new GrainStateMachine(
             states,
             new()
@@ -65,7 +65,7 @@ internal static class StateMachineFactory
                 [Tags.IndexCommand] = new IndexBuild(storedConstants, layout, indexes),
                 [Tags.IndexRead] = new IndexReadHandler(storedConstants, layout),
                 [Tags.Unique] = new UniqueRows(storedConstants, indexes),
-                [Tags.Migration] = migration,
+                [Tags.Move] = move,
                 [Tags.Purge] = tombstones,
                 [Tags.Feed] = feed,
                 [Tags.ErasureFence] = erasures,

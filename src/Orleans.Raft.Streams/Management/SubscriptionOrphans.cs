@@ -20,7 +20,7 @@ internal sealed class SubscriptionOrphans(IServiceProvider services, string prov
             : provider;
         if (
             services.GetKeyedService<IStateList>(name) is not { } storage
-            || ClusterMetadataStore.Of(services)?.Known.MigrationOf(name) is { IsWhole: false }
+            || ClusterMetadataStore.Of(services)?.Known.MoveOf(name) is { IsWhole: false }
         )
         {
             return AsyncEnumerable.Empty<GrainItem>();

@@ -93,8 +93,8 @@ internal sealed partial class MovingReminderTable(
         {
             try
             {
-                var migrationState = (await metadataStore.ReadAsync(stopping)).MigrationOf(Family);
-                if (migrationState?.Phase == goal)
+                var moveState = (await metadataStore.ReadAsync(stopping)).MoveOf(Family);
+                if (moveState?.Phase == goal)
                 {
                     return;
                 }
@@ -103,7 +103,7 @@ internal sealed partial class MovingReminderTable(
                 await (
                     isLeader || pauses % QuietPauses == QuietPauses - 1 ? RequireAllMoveAsync() : Task.CompletedTask
                 );
-                await (isLeader ? CopyAsync(migrationState, goal, stopping) : Task.CompletedTask);
+                await (isLeader ? CopyAsync(moveState, goal, stopping) : Task.CompletedTask);
                 await Task.Delay(Pauses.After(pauses), host.Time, stopping);
             }
             catch (Exception exception) when (!stopping.IsCancellationRequested)
@@ -117,7 +117,7 @@ internal sealed partial class MovingReminderTable(
     // A silo of the former deployment still changes the old table.
     private async Task RequireAllMoveAsync()
     {
-        if (await DeclaredMigrations.FindWithoutAsync(host, Call) is [_, ..] others)
+        if (await DeclaredMoves.FindWithoutAsync(host, Call) is [_, ..] others)
         {
             throw new RaftException(
                 $"The reminders are copied only when all running silos have {Call}, which {string.Join(", ", others)} "
@@ -126,22 +126,18 @@ internal sealed partial class MovingReminderTable(
         }
     }
 
-    private async Task CopyAsync(
-        MigrationState? migrationState,
-        RaftMovePhase goal,
-        CancellationToken cancellationToken
-    )
+    private async Task CopyAsync(MoveState? moveState, RaftMovePhase goal, CancellationToken cancellationToken)
     {
         // A copy in the other direction has never ended, so the target is still the one that has all reminders.
-        if (migrationState?.Phase == (IsOutward ? RaftMovePhase.Starting : RaftMovePhase.Returning))
+        if (moveState?.Phase == (IsOutward ? RaftMovePhase.Starting : RaftMovePhase.Returning))
         {
-            await ChangeAsync(migrationState, migrationState.Then(goal) with { IsSettled = true }, cancellationToken);
+            await ChangeAsync(moveState, moveState.Then(goal) with { IsSettled = true }, cancellationToken);
             return;
         }
 
         var wanted = await ReadAsync(source, cancellationToken);
         var present = await ReadAsync(target, cancellationToken);
-        if (migrationState is null && present.Count > 0 && (!IsOutward || wanted.Count == 0))
+        if (moveState is null && present.Count > 0 && (!IsOutward || wanted.Count == 0))
         {
             throw new RaftException(
                 $"The new table has {present.Count} reminders that a copy would replace or remove, and this cluster knows "
@@ -149,14 +145,14 @@ internal sealed partial class MovingReminderTable(
             );
         }
 
-        var epoch = (migrationState?.Epoch ?? 0) + 1;
-        var own = metadataStore.BeginMigration(
+        var epoch = (moveState?.Epoch ?? 0) + 1;
+        var own = metadataStore.BeginMove(
             Family,
             IsOutward ? RaftMovePhase.Returning : RaftMovePhase.Starting,
             epoch,
             IsOutward
         );
-        await ChangeAsync(migrationState, own, cancellationToken);
+        await ChangeAsync(moveState, own, cancellationToken);
         await ImportRun.RunAsync(
             wanted.Keys.Union(present.Keys).ToAsyncEnumerable(),
             MatchAsync,
@@ -185,18 +181,18 @@ internal sealed partial class MovingReminderTable(
         }
     }
 
-    private static void RequireMoveState(ClusterMetadata metadata, MigrationState expected)
+    private static void RequireMoveState(ClusterMetadata metadata, MoveState expected)
     {
-        if (metadata.MigrationOf(Family) != expected)
+        if (metadata.MoveOf(Family) != expected)
         {
             throw new RaftException("Another silo has taken the copy over.");
         }
     }
 
-    private async Task ChangeAsync(MigrationState? from, MigrationState to, CancellationToken cancellationToken)
+    private async Task ChangeAsync(MoveState? from, MoveState to, CancellationToken cancellationToken)
     {
         var (metadata, _) = await metadataStore.ChangeAsync(
-            all => all.MigrationOf(Family) == from ? all.WithMigration(Family, to) : all,
+            all => all.MoveOf(Family) == from ? all.WithMove(Family, to) : all,
             cancellationToken
         );
         RequireMoveState(metadata, to);

@@ -15,10 +15,10 @@ internal sealed class ReminderBackupFamily(
     private readonly RaftReminderCatalog _catalog = new(rows, time, services);
 
     /// <inheritdoc/>
-    public override string? MigrationCall => (services.GetService<IReminderTable>() as MovingReminderTable)?.Call;
+    public override string? MoveCall => (services.GetService<IReminderTable>() as MovingReminderTable)?.Call;
 
     /// <inheritdoc/>
-    public override bool FollowsMigrations => MigrationCall is not null;
+    public override bool FollowsMoves => MoveCall is not null;
 
     /// <inheritdoc/>
     public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>

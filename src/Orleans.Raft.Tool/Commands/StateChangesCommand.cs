@@ -5,7 +5,7 @@ using static Orleans.Raft.Tool.RemoteCommands;
 namespace Orleans.Raft.Tool;
 
 /// <summary>
-/// <c>orleans-raft state changes</c>: a provider's feed as JSON Lines, with a cursor after each page.
+/// <c>orleans-raft state changes</c>: a provider's state feed as JSON Lines, with a cursor after each page.
 /// </summary>
 internal sealed class StateChangesCommand
 {
@@ -63,7 +63,7 @@ internal sealed class StateChangesCommand
         }
     }
 
-    // A command that follows the feed outlasts elections and restarts, once its address has proven to be right.
+    // A command that follows the state feed outlasts elections and restarts, once its address has proven to be right.
     private async Task<JsonNode> ReadAsync(Session session, string? cursor, bool waits)
     {
         for (string? reported = null; ; await Task.Delay(Pause, session.Interrupted))

@@ -47,7 +47,7 @@ internal static class StoredTags
         public const byte IndexRead = 92;
         public const byte IndexPage = 93;
         public const byte Unique = 94;
-        public const byte Migration = 100;
+        public const byte Move = 100;
         public const byte Purge = 110;
         public const byte Batch = 120;
         public const byte ImportBatch = 121;
@@ -115,7 +115,7 @@ internal static class StoredTags
     public abstract class OwnRows
     {
         public const byte SplitProgress = 1;
-        public const byte ChangeRounds = 2;
+        public const byte ChangeEras = 2;
         public const byte ChangesSwept = 3;
         public const byte ChangeRecord = 4;
     }
@@ -129,7 +129,7 @@ internal static class StoredTags
         public const byte OutboxEvent = 81;
         public const byte IndexEntry = 91;
         public const byte IndexDefinition = 92;
-        public const byte MigrationGate = 100;
+        public const byte MoveGate = 100;
         public const byte MovePending = 101;
         public const byte Mirrored = 102;
         public const byte MoveUnlisted = 103;

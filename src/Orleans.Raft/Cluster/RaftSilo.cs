@@ -92,7 +92,7 @@ internal sealed partial class RaftSilo
         Autopilot = new Autopilot(settings, Control, Survey, progress);
         Requests = new ClusterRequests(settings, finder, Control, Catalog, Roster, members, Peers, Survey);
         Join = new ClusterJoin(settings, store, Record, members, Peers, progress);
-        Introduction = new StoreRegistration(
+        Registration = new StoreRegistration(
             settings,
             store,
             Record,
@@ -182,8 +182,8 @@ internal sealed partial class RaftSilo
     /// <summary>What the silo waits for.</summary>
     public SiloJoinProgress Progress { get; }
 
-    /// <summary>Introduces the silo's store to the cluster.</summary>
-    public StoreRegistration Introduction { get; }
+    /// <summary>Registers the silo's store with the cluster.</summary>
+    public StoreRegistration Registration { get; }
 
     /// <summary>Finds the cluster.</summary>
     public ClusterJoin Join { get; }
@@ -303,7 +303,7 @@ internal sealed partial class RaftSilo
             await Catalog.CatchUpAsync(Record.Value.Genesis);
             if (Catalog.Current is { } known)
             {
-                Introduction.Check(known);
+                Registration.Check(known);
                 _restored.CompareLog(known, _states.GetApplied(own.Generation));
             }
         }
@@ -460,7 +460,7 @@ internal sealed partial class RaftSilo
 
     private void Subscribe()
     {
-        Peers.WitnessesOf = Links.WitnessesOf;
+        Peers.IntermediariesOf = Links.IntermediariesOf;
         Channels.Dropped += Router.Forget;
         Channels.Dropped += _members.Forget;
         Router.ProcessChanged += (peer, source) => _members.Heard(peer, source.Address);
@@ -494,7 +494,7 @@ internal sealed partial class RaftSilo
             Catalog,
             Groups,
             Floor,
-            Introduction,
+            Registration,
             _restored,
             _highWaterMarks,
             _keeper,
@@ -547,7 +547,7 @@ internal sealed partial class RaftSilo
         }
 
         _restored.StopVoidReplicas();
-        Introduction.HadReplicas = Groups.Replicas.Any();
+        Registration.HadReplicas = Groups.Replicas.Any();
         return null;
     }
 
@@ -576,7 +576,7 @@ internal sealed partial class RaftSilo
             {
                 FromAddress = _settings.Address,
                 FromProcess = _settings.Process,
-                FromIntroduced = Record.Value.Introduced,
+                FromRegistered = Record.Value.Registered,
             },
             Deadline = _settings.ElectionTimeout / 2,
             BeatInterval = _settings.TickInterval,
@@ -588,9 +588,9 @@ internal sealed partial class RaftSilo
             OnShortOf = _restored.OnShortOf,
             HasAddress = peer => _members.Find(peer) is not null,
             Neighbors = () => Groups.Neighbors,
-            IsEarlierCopy = (peer, store, introduced) =>
+            IsEarlierCopy = (peer, store, registered) =>
                 Catalog.Current?.BindingOf(peer) is { } binding
-                && SenderGuard.IsEarlierCopy(binding, store, introduced),
+                && SenderGuard.IsEarlierCopy(binding, store, registered),
             Metrics = _settings.Metrics,
         };
         Channels.Open(settings, _transport, _scheduler, genesis.Silos.Select(binding => binding.Silo));

@@ -54,7 +54,7 @@ internal sealed partial class LocalRaft
         damaged.IsInService = false;
         await TryAsync(() => damaged.Exit.HandOverAsync(CancellationToken.None));
 
-        // The new store must not be taken for the one that this process has introduced.
+        // The new store must not be taken for the one that this process has registered.
         _settings = _settings with { Process = Platform.Current.NewGuid() };
         ForgetGroups();
         var deadline = Deadline.After(CallLimit, _settings.Time);

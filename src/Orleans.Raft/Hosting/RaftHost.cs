@@ -12,7 +12,7 @@ namespace Orleans.Raft.Hosting;
 internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
 {
     private readonly IServiceProvider _services;
-    private volatile ReplicaGrainScheduling? _adoption;
+    private volatile ReplicaGrainScheduling? _scheduling;
 
     public RaftHost(IServiceProvider services, LocalRaft raft)
     {
@@ -26,8 +26,8 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
 
     /// <summary>Connects replicas with their grains.</summary>
     /// <exception cref="RaftUnavailableException">The silo has not opened its store yet.</exception>
-    public ReplicaGrainScheduling Adoption =>
-        _adoption ?? throw new RaftUnavailableException($"The silo {Local.Silo} has not opened its store yet.");
+    public ReplicaGrainScheduling Scheduling =>
+        _scheduling ?? throw new RaftUnavailableException($"The silo {Local.Silo} has not opened its store yet.");
 
     /// <inheritdoc cref="LocalRaft.Opened"/>
     public RaftSilo Opened => Local.Opened;
@@ -74,15 +74,21 @@ internal sealed class RaftHost : ILifecycleParticipant<ISiloLifecycle>, IAsyncDi
     private void ConnectGrains(RaftSilo opening)
     {
         var grains = new Lazy<IGrainFactory>(_services.GetRequiredService<IGrainFactory>);
-        var adoption = _adoption = new ReplicaGrainScheduling(opening, Local.Silo, grains, Local.Time, Local.Logger);
-        opening.Ticked += adoption.OnTick;
-        opening.Replicas.Started += adoption.Request;
+        var scheduling = _scheduling = new ReplicaGrainScheduling(
+            opening,
+            Local.Silo,
+            grains,
+            Local.Time,
+            Local.Logger
+        );
+        opening.Ticked += scheduling.OnTick;
+        opening.Replicas.Started += scheduling.Request;
     }
 
     private Task OnActiveAsync(CancellationToken cancellationToken)
     {
         Local.EnterService();
-        Adoption.Request();
+        Scheduling.Request();
         return Task.CompletedTask;
     }
 }

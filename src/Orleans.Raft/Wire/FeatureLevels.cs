@@ -14,10 +14,10 @@ internal static class FeatureLevels
     public const int SkippedCommands = 2;
 
     /// <summary>
-    /// Directories record their introductions. Other silos need not read this, but binaries of a lower level record
+    /// Directories record their registrations. Other silos need not read this, but binaries of a lower level record
     /// none.
     /// </summary>
-    public const int RecordedIntroductions = 2;
+    public const int RecordedRegistrations = 2;
 
     /// <summary>The catalog distinguishes silos that were gone from those that were removed.</summary>
     public const int GoneSilos = 3;

@@ -130,19 +130,19 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IAsyncLifeti
         await voter.WaitUntilActiveAsync();
         var hosts = silos[1..3].Select(Build).ToArray();
         await StartAsync(hosts);
-        var (leaver, witness) = (MembershipOf(hosts[0]), MembershipOf(hosts[1]));
+        var (leaver, survivor) = (MembershipOf(hosts[0]), MembershipOf(hosts[1]));
         await leaver.Refresh();
-        await witness.Refresh();
-        var version = witness.CurrentSnapshot.Version;
+        await survivor.Refresh();
+        var version = survivor.CurrentSnapshot.Version;
         Assert.Equal(version, leaver.CurrentSnapshot.Version);
         await voter.KillAsync();
         await StopAsync(hosts[0]);
-        Assert.Equal(version, witness.CurrentSnapshot.Version);
+        Assert.Equal(version, survivor.CurrentSnapshot.Version);
 
         var again = Launch(silos[0]);
         await again.WaitUntilActiveAsync();
         await Until.AsyncTrue(
-            () => Task.FromResult(witness.CurrentSnapshot.Members.Values.Single(static member => member.Name == "s2")),
+            () => Task.FromResult(survivor.CurrentSnapshot.Members.Values.Single(static member => member.Name == "s2")),
             static member => member.Status is SiloStatus.Dead
         );
         await StopAsync(hosts[1]);
@@ -159,25 +159,25 @@ public sealed class RaftClusteringTests(ITestOutputHelper output) : IAsyncLifeti
         await Task.WhenAll(processes.Select(process => process.WaitUntilActiveAsync()));
         for (var victim = 0; victim < 3; victim++)
         {
-            var (witness, other) = (processes[(victim + 1) % 3], processes[(victim + 2) % 3]);
+            var (survivor, other) = (processes[(victim + 1) % 3], processes[(victim + 2) % 3]);
             await Task.WhenAll(
-                witness.WaitForAsync(line => IsActive(line, 3)),
+                survivor.WaitForAsync(line => IsActive(line, 3)),
                 other.WaitForAsync(line => IsActive(line, 3))
             );
             await processes[victim].KillAsync();
             var watch = Stopwatch.StartNew();
             await Task.WhenAll(
-                witness.WaitForAsync(line => IsActive(line, 2)),
+                survivor.WaitForAsync(line => IsActive(line, 2)),
                 other.WaitForAsync(line => IsActive(line, 2))
             );
             output.WriteLine($"{processes[victim].Name} was noticed to be dead after {watch.Elapsed}");
             for (var key = 0; key < 10; key++)
             {
                 var place = await Until.AsyncTrue(
-                    () => witness.CallAsync($"k{key}"),
+                    () => survivor.CallAsync($"k{key}"),
                     answer => !answer.StartsWith("failed", StringComparison.Ordinal)
                 );
-                Assert.Contains(place, new[] { witness.Name, other.Name });
+                Assert.Contains(place, new[] { survivor.Name, other.Name });
             }
 
             output.WriteLine($"its grains were served elsewhere after {watch.Elapsed}");

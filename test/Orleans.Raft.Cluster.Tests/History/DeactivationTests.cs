@@ -28,13 +28,13 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
 
     // Keys are left for new ones: what is judged of one key must not grow without end.
     private const long KeysChangeAfter = 4_000_000;
-    private const string Adopted = "adopted by its grain";
+    private const string Attached = "attached to its grain";
 
     private readonly TemporaryDirectory _data = new();
     private readonly WarningLines _lines = new(LogLevel.Debug);
     private HistoryLog _log = new();
 
-    private int Adoptions => _lines.Lines.Count(line => line.Contains(Adopted, StringComparison.Ordinal));
+    private int Attachments => _lines.Lines.Count(line => line.Contains(Attached, StringComparison.Ordinal));
 
     public void Dispose() => _data.Dispose();
 
@@ -78,7 +78,7 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
             Task.Run(() => DeactivateAsync(silos, new Random(seed), stop.Token)),
         ]);
 
-        output.WriteLine($"{_log}; {Adoptions} adoptions");
+        output.WriteLine($"{_log}; {Attachments} attachments");
         Safety.Check(static () => Assert.Equal(0, GuardedMachine.Overlaps));
         _log.AssertLinearizable(output, seed);
 
@@ -95,7 +95,7 @@ public sealed class DeactivationTests(ITestOutputHelper output) : IDisposable
             await timer.WaitForNextTickAsync();
 
             // Each replica was given back and taken over again, beyond the first time.
-            await Until.AsyncTrue(() => Task.FromResult(Adoptions), adoptions => adoptions >= 3 * Groups * 2);
+            await Until.AsyncTrue(() => Task.FromResult(Attachments), attachments => attachments >= 3 * Groups * 2);
         }
         finally
         {

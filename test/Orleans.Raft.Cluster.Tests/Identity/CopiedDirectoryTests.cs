@@ -83,7 +83,7 @@ public sealed class CopiedDirectoryTests : IDisposable
         Assert.Equal(groups.Length, others.Length);
     }
 
-    // A life introduces itself to the meta group a moment after its replicas run.
+    // A life registers with the meta group a moment after its replicas run.
     private static async Task<long> KnownOpeningAsync(SiloSet silos, string name)
     {
         var meta = await silos[0]

@@ -158,7 +158,7 @@ public sealed class RestoredCopyTests : IAsyncLifetime
     // Until s2 has seen s3's log as far as it is durable.
     private Task WaitUntilCaughtUpAsync()
     {
-        var (witness, seen) = (
+        var (peer, seen) = (
             _silos[1].GetRequiredService<LocalRaft>().Opened,
             _silos[0].GetRequiredService<LocalRaft>().Opened
         );
@@ -167,7 +167,7 @@ public sealed class RestoredCopyTests : IAsyncLifetime
         return Until.AsyncTrue(
             () =>
                 Task.FromResult(
-                    witness.Channels.RestoredCopies.HighWaterMarks.Concat(seen.Channels.RestoredCopies.HighWaterMarks)
+                    peer.Channels.RestoredCopies.HighWaterMarks.Concat(seen.Channels.RestoredCopies.HighWaterMarks)
                 ),
             marks => marks.Count(mark => mark.Store == log.Identity && mark.Sequence >= durable) == 2
         );

@@ -39,7 +39,7 @@ public sealed class MoveKeyTests
         await scene.ExpectAsync("move finish shop --yes --allow-unlisted", 1, "--accept-loss 4");
         await scene.ExpectAsync("move finish shop --yes", 1, "WithKeys(\"basket\"");
 
-        var move = scene.Silos[0].GetRequiredKeyedService<IMigrationOptions>("shop").Move!;
+        var move = scene.Silos[0].GetRequiredKeyedService<IMoveOptions>("shop").Move!;
         move.WithKeys("basket", static key => $"{key}0");
         await scene.ExpectAsync("move rehearse shop", 1, "the key of another row");
 

@@ -33,27 +33,25 @@ public sealed class MoveListingTests
         {
             var (move, host) = (
                 silo.GetRequiredKeyedService<IRaftMoveManagement>(Listed),
-                MigrationHost.Find(silo, Listed)!
+                MoveHost.Find(silo, Listed)!
             );
             var (storage, cleared) = (silo.GetRequiredKeyedService<IGrainStorage>(Listed), new GrainState<Tag>(new()));
             var ids = await VisitAsync(storage, silo, writes: true);
             await storage.WriteStateAsync(Name, GrainId.Create("post/tag", "cleared"), cleared);
             await storage.ClearStateAsync(Name, GrainId.Create("post/tag", "cleared"), cleared);
             await RehearseAsync(move, needRules);
-            host.Migration.Declared.WithKeys("post/tag", key =>
-                    Array.Find(Keys, own => RowOf(own) == RowOf(key)) ?? key
-                )
+            host.Move.Declared.WithKeys("post/tag", key => Array.Find(Keys, own => RowOf(own) == RowOf(key)) ?? key)
                 .WithKeys("slot", static key => key.Replace('_', '/'))
                 .WithOwners("post/tag", "shared", static _ => false)
                 .WithOwners("twin", "shared", static _ => false);
             await (kind is "postgresql" ? RehearseAsync(move, 1) : Task.CompletedTask);
-            host.Migration.Declared.WithOwners("twin", "shared", static _ => true);
+            host.Move.Declared.WithOwners("twin", "shared", static _ => true);
             Assert.Equal(
                 ids.Order(),
-                (await host.Migration.ListAsync(default).Select(static id => $"{id}").ToHashSetAsync()).Order()
+                (await host.Move.ListAsync(default).Select(static id => $"{id}").ToHashSetAsync()).Order()
             );
-            await (kind is "mariadb" ? CheckAdoNetAsync(silo, host.Migration) : Task.CompletedTask);
-            await (kind is "blob" ? CheckHyphenAsync(move, host.Migration) : Task.CompletedTask);
+            await (kind is "mariadb" ? CheckAdoNetAsync(silo, host.Move) : Task.CompletedTask);
+            await (kind is "blob" ? CheckHyphenAsync(move, host.Move) : Task.CompletedTask);
             await FinishAsync(move);
             await VisitAsync(storage, silo, writes: false);
 
@@ -113,9 +111,7 @@ public sealed class MoveListingTests
 
             // Redis keeps these two keys apart, so the rule would hide the state.
             await PutAsync("a_b", "{}");
-            MigrationHost
-                .Find(silo, Listed)!
-                .Migration.Declared.WithKeys("post/tag", static key => key.Replace('_', '/'));
+            MoveHost.Find(silo, Listed)!.Move.Declared.WithKeys("post/tag", static key => key.Replace('_', '/'));
             Assert.Matches(
                 "key of another row",
                 (await Assert.ThrowsAsync<RaftException>(() => move.CompareAsync())).Message
@@ -128,7 +124,7 @@ public sealed class MoveListingTests
         });
     }
 
-    private static async Task CheckAdoNetAsync(IServiceProvider silo, ProviderMigration move)
+    private static async Task CheckAdoNetAsync(IServiceProvider silo, ProviderMove move)
     {
         var other = move.Other.Storage;
         await other.WriteStateAsync("lid", GrainId.Create("crate`1[[int]]", "x"), new GrainState<Tag>(new()));
@@ -159,7 +155,7 @@ public sealed class MoveListingTests
     }
 
     // A blob's name does not tell where the name of an undeclared state ends.
-    private static async Task CheckHyphenAsync(IRaftMoveManagement management, ProviderMigration move)
+    private static async Task CheckHyphenAsync(IRaftMoveManagement management, ProviderMove move)
     {
         await move.Other.Storage.WriteStateAsync("by-factory", GrainId.Parse("twin/a"), new GrainState<Tag>(new()));
         var problem = Assert.Single((await RehearseAsync(management, 1)).Problems);

@@ -41,7 +41,7 @@ public sealed class MoveMistakeTests
         var person = new Operator(scene.Url(0));
         await Task.WhenAll(Basket(scene, "a").AddAsync("tea"), scene.Grains.GetGrain<ITillGrain>(1).SetAsync(4711));
         await Until.AsyncTrue(
-            () => MigrationOf(scene).Groups.ReadAsync(new(GrainId.Parse("till/1"), "state"), default),
+            () => MoveOf(scene).Groups.ReadAsync(new(GrainId.Parse("till/1"), "state"), default),
             static found => !found.Gate.IsServing
         );
 
@@ -58,7 +58,7 @@ public sealed class MoveMistakeTests
         await scene.ExpectAsync("move fetch --yes", 0, "fetched 1 state");
 
         // A silo of the earlier deployment writes the old storage, and then the grain writes in Raft.
-        var (old, row) = (MigrationOf(scene).Other.Storage, new GrainState<Basket>());
+        var (old, row) = (MoveOf(scene).Other.Storage, new GrainState<Basket>());
         await old.ReadStateAsync("contents", GrainId.Parse("basket/a"), row);
         row.State!.Items.Add("earlier");
         await old.WriteStateAsync("contents", GrainId.Parse("basket/a"), row);
@@ -141,8 +141,7 @@ public sealed class MoveMistakeTests
         var listener = scene.Grains.GetGrain<IListenerGrain>(Guid.NewGuid());
         await listener.Listen();
         await scene.ExpectAsync("move rehearse", 1, "WithKeys(\"pubsubrendezvous\"");
-        MigrationOf(scene, Store)
-            .Declared.WithKeys("pubsubrendezvous", static key => string.Join('/', key.Split('_', 3)));
+        MoveOf(scene, Store).Declared.WithKeys("pubsubrendezvous", static key => string.Join('/', key.Split('_', 3)));
         await StartAsync(scene, Store);
         await scene.ExpectAsync("move finish --yes");
 
@@ -152,8 +151,8 @@ public sealed class MoveMistakeTests
 
     private static IBasketGrain Basket(AdminScene scene, string key) => scene.Grains.GetGrain<IBasketGrain>(key);
 
-    private static ProviderMigration MigrationOf(AdminScene scene, string provider = "shop") =>
-        MigrationHost.Find(scene.Silos[0], provider)!.Migration;
+    private static ProviderMove MoveOf(AdminScene scene, string provider = "shop") =>
+        MoveHost.Find(scene.Silos[0], provider)!.Move;
 
     private static Task StartAsync(AdminScene scene, string provider = "shop") =>
         MoveKeyTests.StartAsync(scene, provider);

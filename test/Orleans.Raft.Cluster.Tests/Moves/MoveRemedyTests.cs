@@ -301,12 +301,12 @@ public sealed partial class MoveRemedyTests
                 .MoveFrom("other", (context, token) =>
                     context.ListStatesAsync("other", token).Where(id => $"{id.GrainId}" != unlisted)
                 )
-                .WithState<RedisMigrationTests.Wallet>("wallet", "w");
+                .WithState<RedisMoveTests.Wallet>("wallet", "w");
         scene.Options = static options => options.MaxStateSize = 500;
         await scene.DeployAsync();
         await Task.WhenAll(Users.Select(user => scene.PutAsync("other", user, Profile, "old")));
         await scene.PutAsync("other", "moved-guest/large", "badge", new('x', 1000));
-        await scene.PutAsync("other", wallet, "w", new RedisMigrationTests.Wallet { Credit = 1 });
+        await scene.PutAsync("other", wallet, "w", new RedisMoveTests.Wallet { Credit = 1 });
         var printed = await scene.RunAsync("move rehearse", 1, "Raise RaftGrainStorageOptions.MaxStateSize");
         var member = LostMember().Match(printed).Groups[1].Value;
         scene.Options = options => options.TransientMembers.Add(member);

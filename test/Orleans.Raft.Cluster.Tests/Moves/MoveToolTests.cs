@@ -34,7 +34,7 @@ public sealed class MoveToolTests
         await listener.Listen();
         await UseAsync(1);
 
-        var wallet = new GrainState<RedisMigrationTests.Wallet>(new() { Credit = 99.5m });
+        var wallet = new GrainState<RedisMoveTests.Wallet>(new() { Credit = 99.5m });
         await old.WriteStateAsync("w", GrainId.Create("wallet", "a"), wallet);
         await scene.ExpectAsync("move rehearse Default", 1, "Wallet.Credit");
         await old.ClearStateAsync("w", GrainId.Create("wallet", "a"), wallet);
@@ -179,7 +179,7 @@ public sealed class MoveToolTests
                 orleans.AddRaftGrainStorage(provider, (RaftGrainStorageOptions options) =>
                 {
                     (options.Groups, options.ReplicationFactor) = (2, 1);
-                    options.MoveFrom("old").WithState<RedisMigrationTests.Wallet>("wallet", "w");
+                    options.MoveFrom("old").WithState<RedisMoveTests.Wallet>("wallet", "w");
                 });
             }
         });

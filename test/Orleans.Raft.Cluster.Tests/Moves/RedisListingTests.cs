@@ -48,7 +48,7 @@ public sealed class RedisListingTests
         // The listing alone is asked, since the move's own rows may be on that shard too.
         await third.StopAsync();
         await AwaitAsync(first, "cluster_slots_fail:5462");
-        var move = Storage.Migration.MigrationHost.Find(scene.Services, "shop")!.Migration;
+        var move = Storage.Migration.MoveHost.Find(scene.Services, "shop")!.Move;
         var failure = await Assert.ThrowsAsync<RaftException>(async () => await move.ListAsync(default).CountAsync());
         Assert.Contains("no primary answers for 5462", failure.Message, StringComparison.Ordinal);
 

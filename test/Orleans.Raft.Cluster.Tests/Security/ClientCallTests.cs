@@ -40,7 +40,7 @@ public sealed class ClientCallTests
         await ofSilo.IsThereAsync();
         await AssertRejectedAsync(ofClient.IsThereAsync);
         await AssertRejectedAsync(() => ofClient.AskAsync(new EndpointQuestion("s2", address.ToParsableString())));
-        await AssertRejectedAsync(grains.GetGrain<IReplicaGrain>($"{SiloSet.Family}/0@s1").AdoptAsync);
+        await AssertRejectedAsync(grains.GetGrain<IReplicaGrain>($"{SiloSet.Family}/0@s1").AttachAsync);
         await ofClient.DeliverAsync(new([1, 2, 3]));
         await Until.AsyncTrue(
             () =>

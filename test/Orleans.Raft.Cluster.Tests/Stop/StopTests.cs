@@ -21,7 +21,7 @@ public sealed class StopTests : IDisposable
     // The meta group, and two of the provider and of the family each.
     private const int Groups = 5;
 
-    private const string GivenBack = "given back by its grain";
+    private const string Detached = "detached from its grain";
 
     private readonly TemporaryDirectory _directory = new();
     private readonly FarewellEnds _ends = new();
@@ -36,25 +36,25 @@ public sealed class StopTests : IDisposable
         await silos.StartAsync(0, 1, 2);
         await ReadyAsync(silos, 0, 1, 2);
         await Until.AsyncTrue(
-            () => Task.FromResult(Said("adopted by its grain").Distinct().ToArray()),
+            () => Task.FromResult(Said("attached to its grain").Distinct().ToArray()),
             said => said.Length == 3 * Groups
         );
         using var enough = new CancellationTokenSource();
         var writers = Enumerable.Range(0, 4).Select(writer => WriteAsync(silos, writer, enough.Token)).ToArray();
         for (var silo = 0; silo < 3; silo++)
         {
-            var before = Said(GivenBack).Length;
+            var before = Said(Detached).Length;
             await silos.StopAsync(silo);
             await silos.StartAsync(silo);
             await ReadyAsync(silos, silo);
 
             // Grains in Orleans' default directory would end on the silos that stay, too.
-            Assert.All(Said(GivenBack)[before..], line =>
+            Assert.All(Said(Detached)[before..], line =>
                 Assert.Contains($" on s{silo + 1}: ", line, StringComparison.Ordinal)
             );
         }
 
-        Assert.NotEmpty(Said(GivenBack));
+        Assert.NotEmpty(Said(Detached));
 
         await enough.CancelAsync();
         var acknowledged = await Task.WhenAll(writers);

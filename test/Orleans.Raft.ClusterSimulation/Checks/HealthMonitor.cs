@@ -202,7 +202,7 @@ internal sealed class HealthMonitor(SimCluster cluster, ServiceMonitor service)
         }
     }
 
-    // A silo asks only four witnesses, so it is sure to find one only if there are not many silos to choose from.
+    // A silo asks only four intermediaries, so it is sure to find one only if there are not many silos to choose from.
     // It asks none whose channel is silent, and one that takes the judge for dead drops its channel to it.
     private bool IsKnownToRun(SimSilo judge, SimSilo silo, SimSilo[] steady) =>
         Lasts(Fact.Reaches, judge, silo)
@@ -210,8 +210,10 @@ internal sealed class HealthMonitor(SimCluster cluster, ServiceMonitor service)
             Lasts(Fact.Cut, judge, silo)
             && cluster.Living.Count() <= 6
             && steady
-                .Where(witness => StatusOf(witness, judge) is not SiloStatus.Dead)
-                .Any(witness => Lasts(Fact.Reaches, judge, witness) && Lasts(Fact.Reaches, witness, silo))
+                .Where(intermediary => StatusOf(intermediary, judge) is not SiloStatus.Dead)
+                .Any(intermediary =>
+                    Lasts(Fact.Reaches, judge, intermediary) && Lasts(Fact.Reaches, intermediary, silo)
+                )
         );
 
     private bool HasMajority(GroupPlacement placement, SimSilo[] known) =>

@@ -12,7 +12,7 @@ internal sealed class TwinFamily(IBackupFamily family, SimSilo silo) : IBackupFa
 
     public int FeatureLevel => family.FeatureLevel;
 
-    public string? MigrationCall => family.MigrationCall;
+    public string? MoveCall => family.MoveCall;
 
     /// <summary>Puts this class around a registration of a family, and leaves others as they are.</summary>
     public static ServiceDescriptor Wrap(ServiceDescriptor service, SimSilo silo) =>

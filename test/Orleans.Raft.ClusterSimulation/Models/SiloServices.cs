@@ -120,7 +120,7 @@ internal static class SiloServices
                 (_, _) =>
                 {
                     ReplicaKey.TryParse((string)key!, out var group, out _);
-                    silo.Services.GetRequiredService<RaftHost>().Adoption.Adopt(group, new SimScheduler(silo));
+                    silo.Services.GetRequiredService<RaftHost>().Scheduling.Attach(group, new SimScheduler(silo));
                     return Task.CompletedTask;
                 }
             );

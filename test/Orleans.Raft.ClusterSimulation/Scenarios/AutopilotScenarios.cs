@@ -40,11 +40,11 @@ internal static class AutopilotScenarios
 
     /// <summary>The planner can't reach a silo that the others and membership see as running.</summary>
     [Scenario(Seeds = 1)]
-    public static Task CutFromPlanner(World world) => CutOffAsync(world, hasWitness: true);
+    public static Task CutFromPlanner(World world) => CutOffAsync(world, hasIntermediary: true);
 
     /// <summary>No silo can bring the planner the report of a silo that membership sees as running.</summary>
     [Scenario(Seeds = 1)]
-    public static Task CutFromAll(World world) => CutOffAsync(world, hasWitness: false);
+    public static Task CutFromAll(World world) => CutOffAsync(world, hasIntermediary: false);
 
     /// <summary>One of three silos is lost, and no other can take its replicas.</summary>
     [Scenario(Seeds = 1)]
@@ -154,7 +154,7 @@ internal static class AutopilotScenarios
         });
     }
 
-    private static Task CutOffAsync(World world, bool hasWitness) => RunAsync(world, Quiet, async cluster =>
+    private static Task CutOffAsync(World world, bool hasIntermediary) => RunAsync(world, Quiet, async cluster =>
         {
             await world.WaitAsync(Seconds(10));
             var planner = cluster.LeaderOf(CatalogGroups.MetaId)!.Machine;
@@ -168,7 +168,8 @@ internal static class AutopilotScenarios
 
             cluster.Network.Cuts.Clear();
 
-            bool IsCut(SimMachine from, SimMachine to) => to == other && (hasWitness ? from == planner : from != other);
+            bool IsCut(SimMachine from, SimMachine to) =>
+                to == other && (hasIntermediary ? from == planner : from != other);
         });
 
     private static Task AwaitStepAsync(SimCluster cluster, StepKind kind) =>

@@ -4,7 +4,7 @@ namespace Orleans.Raft.ClusterSimulation;
 internal static class CopyScenarios
 {
     [Scenario]
-    public static Task A_copy_from_when_the_silo_was_alone_is_replaced_without_a_witness(World world) =>
+    public static Task A_copy_from_when_the_silo_was_alone_is_replaced_although_no_peer_has_seen_it(World world) =>
         GrowAsync(world, async (cluster, copy) =>
         {
             // The power cut makes the others forget how long the log of s1 was.

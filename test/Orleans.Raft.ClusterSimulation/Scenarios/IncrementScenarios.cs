@@ -171,7 +171,7 @@ internal static class IncrementScenarios
         await monitor.NextAsync();
         await monitor.NextAsync();
 
-        // The increment is held up before its mark, so its rounds have more notes than a page or a sweep takes.
+        // The increment is held up before its mark, so its eras have more notes than a page or a sweep takes.
         var hold = new TaskCompletionSource();
         sink.Delay = (_, _) => hold.Task;
         await silos.UntilAsync(() => monitor.Chain.Lease is { Ended: null });
@@ -242,14 +242,14 @@ internal static class IncrementScenarios
         await silos.StopAsync(0, 1, 2, 3, 4);
         await silos.StartAsync(0, 1, 2, 3, 4);
 
-        // The new provider's groups know themselves that they lack the chain's earlier rounds.
+        // The new provider's groups know themselves that they lack the chain's earlier eras.
         await silos.UntilAsync(
             () => Task.FromResult(monitor.Chain.Lease?.Failure ?? ""),
             static failure => failure.Contains("has not recorded all changes", StringComparison.Ordinal)
         );
         await RequireNewChainAsync();
 
-        // The survivor has all rounds, so only the catalog tells that it may lack writes.
+        // The survivor has all eras, so only the catalog tells that it may lack writes.
         await Health.AwaitAsync(cluster);
         var placement = cluster.Catalog!.PlacementOf(new RaftGroupId(SiloServices.Storage, 0))!;
         await new Operator(cluster).LoseAsync([.. placement.Replicas.Take(2).Select(one => cluster[one.Silo])]);
@@ -310,7 +310,7 @@ internal static class IncrementScenarios
         await new Operator(cluster).Begin(Fault.Split, new RaftGroupId(SiloServices.Storage, 0));
 
         // A command that reaches the new group before its rows must not keep it from noting changes afterwards.
-        var idle = ChangeCodec.Encode(new ChangeCommand { Rounds = new() });
+        var idle = ChangeCodec.Encode(new ChangeCommand { Eras = new() });
         await silos.UntilDoneAsync(() => silos.Group(0, 1, SiloServices.Storage).ProposeAsync(idle, default).AsTask());
         await silos.UntilAsync(() =>
             cluster.Catalog!.FamilyOf(SiloServices.Storage) is { Count: 2 } family && !family.Unfinished.Any()

@@ -143,7 +143,7 @@ internal static class MoveMistakeScenarios
         var (move, _) = await StartAsync(moving, isWatched: false);
         await moving.Cluster.CallAsync(async silo =>
         {
-            var own = MigrationHost.Find(silo.Services, SiloServices.Storage)!.Migration;
+            var own = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
             foreach (var guess in (string[])["7", "8", "9"])
             {
                 await own.Transfer.CopyListedAsync(
@@ -275,7 +275,7 @@ internal static class MoveMistakeScenarios
 
         Task AbandonAsync() =>
             moving.Cluster.CallAsync(static silo =>
-                new UndeclaredMigration(SiloServices.Storage, silo.Services).AbandonAsync(default)
+                new UndeclaredMove(SiloServices.Storage, silo.Services).AbandonAsync(default)
             );
     }
 
@@ -288,9 +288,9 @@ internal static class MoveMistakeScenarios
         await grains[0].WriteAsync();
         moving.Other.NextReadDelay = Seconds(10);
         var slow = moving.Cluster.CallAsync(silo =>
-            MigrationHost
+            MoveHost
                 .Find(silo.Services, SiloServices.Storage)!
-                .Migration.Transfer.MirrorAsync(new(grains[0].Id, Name), StateClass.Of<Note>(), default)
+                .Move.Transfer.MirrorAsync(new(grains[0].Id, Name), StateClass.Of<Note>(), default)
         );
         await world.WaitAsync(Seconds(2));
         await Task.WhenAll(grains[0].WriteAsync(), slow);
@@ -360,9 +360,9 @@ internal static class MoveMistakeScenarios
     private static Task BeginUnwatchedAsync(MovingCluster moving) =>
         moving.Cluster.CallAsync(async silo =>
         {
-            var move = MigrationHost.Find(silo.Services, SiloServices.Storage)!.Migration;
+            var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
             var phase = move.Declared.IsOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting;
-            var begun = move.MetadataStore.BeginMigration(move.Provider, phase, epoch: 1, move.Declared.IsOutward);
+            var begun = move.MetadataStore.BeginMove(move.Provider, phase, epoch: 1, move.Declared.IsOutward);
             Assert.True(!begun.IsOutward || await move.Other.WriteMarkerAsync(begun.Epoch, isMoved: true, default));
             await move.UpdateAsync(now => now.Epoch == 0 ? begun : now, default);
             while (move.State.Phase is not RaftMovePhase.Moving)

@@ -268,24 +268,24 @@ internal static class StateMoveScenarios
         await (await moving.AnyAsync()).StartAsync();
         await moving.CatchUpAsync();
 
-        await SetGatesAsync(MigrationStage.Closed);
+        await SetGatesAsync(MoveStage.Closed);
         var twin = grain.Reactivated();
         attempts.Before.Enqueue(static () => Task.CompletedTask);
         attempts.Before.Enqueue(async () =>
         {
-            await SetGatesAsync(MigrationStage.Copying);
+            await SetGatesAsync(MoveStage.Copying);
             await twin.ReadAsync();
         });
         await grain.WriteAsync();
         Assert.Empty(attempts.Before);
         await grain.ReadAsync();
 
-        Task SetGatesAsync(MigrationStage stage) =>
+        Task SetGatesAsync(MoveStage stage) =>
             moving.Cluster.CallAsync(async silo =>
             {
-                var move = MigrationHost.Find(silo.Services, SiloServices.Storage)!.Migration;
-                var note = await move.ReadMigrationStateAsync(default);
-                await move.Groups.SetAsync(MigrationGroups.GateOf(note, stage), default);
+                var move = MoveHost.Find(silo.Services, SiloServices.Storage)!.Move;
+                var note = await move.ReadMoveStateAsync(default);
+                await move.Groups.SetAsync(MoveGroups.GateOf(note, stage), default);
             });
     }
 
@@ -716,8 +716,7 @@ internal static class StateMoveScenarios
 
         bool IsReturning() =>
             moving.Cluster.Active.Any(static silo =>
-                MigrationHost.Find(silo.Services, SiloServices.Storage)?.Migration.State.Phase
-                is RaftMovePhase.Returning
+                MoveHost.Find(silo.Services, SiloServices.Storage)?.Move.State.Phase is RaftMovePhase.Returning
             );
     }
 

@@ -30,11 +30,11 @@ internal sealed class AccountGrain(SimActivation activation, string name, Outbox
 
     public Task ReadAsync() => _account.ReadStateAsync(load.NextToken());
 
-    public Task MintAsync(int coin, string witness)
+    public Task MintAsync(int coin, string payee)
     {
         _account.State.Coins.Add(coin);
         return StoreAsync(
-            style is OutboxStyle.ReentrantAdd ? (witness, ledger.NewPayment(name, [], hops: 0)) : null,
+            style is OutboxStyle.ReentrantAdd ? (payee, ledger.NewPayment(name, [], hops: 0)) : null,
             isClear: false,
             undo: () => _account.State.Coins.Remove(coin)
         );

@@ -32,13 +32,20 @@ public sealed class ClusterMetadataTests
     }
 
     [Fact]
+    public void The_eras_of_a_chain_are_read_from_their_stored_name()
+    {
+        var chain = BackupMetadata.Parse("""{ "chain": { "round": 7, "kept": 5, "last": { "round": 6 } } }""").Chain!;
+        Assert.Equal((7u, 6u), (chain.Era, chain.Last!.Era));
+    }
+
+    [Fact]
     public void Notes_with_unknown_members_compare_by_value()
     {
-        var note = BackupMetadata.Parse(Stored).MigrationOf("shop");
-        Assert.Equal(note, BackupMetadata.Parse(Stored).MigrationOf("shop"));
+        var note = BackupMetadata.Parse(Stored).MoveOf("shop");
+        Assert.Equal(note, BackupMetadata.Parse(Stored).MoveOf("shop"));
         Assert.NotEqual(
             note,
-            BackupMetadata.Parse(Stored.Replace("kept", "other", StringComparison.Ordinal)).MigrationOf("shop")
+            BackupMetadata.Parse(Stored.Replace("kept", "other", StringComparison.Ordinal)).MoveOf("shop")
         );
     }
 }

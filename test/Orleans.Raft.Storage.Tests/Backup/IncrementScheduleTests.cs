@@ -5,7 +5,7 @@ using Xunit;
 
 namespace Orleans.Raft.Storage.Tests.Backup;
 
-/// <summary>The decisions about increments, and the rounds that the catalog and the groups keep.</summary>
+/// <summary>The decisions about increments, and the eras that the catalog and the groups keep.</summary>
 public sealed class IncrementScheduleTests
 {
     private static readonly DateTimeOffset Start = ChainWriter.Start;
@@ -67,7 +67,7 @@ public sealed class IncrementScheduleTests
     {
         var (old, next) = (Link("old", 0, 1), Link("old", 1, 5));
         var pinned = ChainState.None.Pin(Minute).Unpin(old).Pin(Minute);
-        var full = Link("new", 0, pinned.Round);
+        var full = Link("new", 0, pinned.Era);
         foreach (var meanwhile in new[] { pinned.Extend(old, next), pinned.Drop() })
         {
             Assert.Equal(full, meanwhile.Unpin(full).Last);
@@ -81,15 +81,15 @@ public sealed class IncrementScheduleTests
     }
 
     [Fact]
-    public void A_group_claims_only_rounds_throughout_which_it_was_recording()
+    public void A_group_claims_only_eras_throughout_which_it_was_recording()
     {
-        var noting = ChangeRounds.Never.RaisedTo(Rounds(3, 3)).RaisedTo(Rounds(5, 3));
-        Assert.Equal(Rounds(5, 3), noting);
-        Assert.Equal(noting, noting.RaisedTo(Rounds(4, 2)));
-        Assert.False(ChangeRounds.Never.RaisedTo(Rounds(5, 3)).Cover(3));
-        Assert.False(noting.RaisedTo(Rounds(0, 6)).RaisedTo(Rounds(5, 3)).IsRecording);
+        var noting = ChangeEras.Never.RaisedTo(Eras(3, 3)).RaisedTo(Eras(5, 3));
+        Assert.Equal(Eras(5, 3), noting);
+        Assert.Equal(noting, noting.RaisedTo(Eras(4, 2)));
+        Assert.False(ChangeEras.Never.RaisedTo(Eras(5, 3)).Cover(3));
+        Assert.False(noting.RaisedTo(Eras(0, 6)).RaisedTo(Eras(5, 3)).IsRecording);
 
-        static ChangeRounds Rounds(uint round, uint kept) => new() { Round = round, Kept = kept };
+        static ChangeEras Eras(uint era, uint kept) => new() { Era = era, Kept = kept };
     }
 
     [Fact]
@@ -169,8 +169,8 @@ public sealed class IncrementScheduleTests
         Assert.Equal(isExpired, expired.Contains(lost));
     }
 
-    private static ChainLink Link(string name, int number, uint round) =>
-        new(name, default, number, Start, "s1", round, new(Cluster, 0, "shop@1", IsEncrypted: false));
+    private static ChainLink Link(string name, int number, uint era) =>
+        new(name, default, number, Start, "s1", era, new(Cluster, 0, "shop@1", IsEncrypted: false));
 
     private static RaftBackup Backup(DateTimeOffset time, DateTimeOffset until) =>
         new()

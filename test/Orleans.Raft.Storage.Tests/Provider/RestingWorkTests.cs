@@ -17,12 +17,9 @@ public sealed class RestingWorkTests
     [Fact]
     public void A_copy_also_rests_after_states_that_were_copied_before()
     {
-        var (visit, took) = (MigrationOutcome.Absent with { HadRecord = true }, TimeSpan.FromMilliseconds(100));
+        var (visit, took) = (MoveOutcome.Absent with { HadRecord = true }, TimeSpan.FromMilliseconds(100));
         _time.Advance(took);
-        Task[] rests =
-        [
-            .. Enumerable.Range(0, 64).Select(_ => MigrationDriver.RestAsync(_pacer, visit, took, default)),
-        ];
+        Task[] rests = [.. Enumerable.Range(0, 64).Select(_ => MoveDriver.RestAsync(_pacer, visit, took, default))];
         Assert.False(rests[^1].IsCompleted);
     }
 }

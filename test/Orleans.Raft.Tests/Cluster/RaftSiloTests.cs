@@ -400,7 +400,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_running_silo_that_was_forgotten_introduces_itself_again()
+    public async Task A_running_silo_that_was_forgotten_registers_again()
     {
         var worker = new Node(this, "worker");
         _nodes[worker.Name] = worker;
@@ -421,7 +421,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_new_silo_that_is_forgotten_before_a_catalog_has_shown_it_introduces_itself_again()
+    public async Task A_new_silo_that_is_forgotten_before_a_catalog_has_shown_it_registers_again()
     {
         var worker = new Node(this, "worker") { KeepsFirstCatalog = true };
         _nodes[worker.Name] = worker;
@@ -448,7 +448,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
         var worker = new Node(this, "worker") { KeepsFirstCatalog = true };
         _nodes[worker.Name] = worker;
         await worker.StartAsync();
-        await Until.TrueAsync(() => worker.Silo.Introduction.IsDone);
+        await Until.TrueAsync(() => worker.Silo.Registration.IsDone);
         Assert.Null(worker.Silo.Progress.Refusal);
 
         var third = first with { Store = Guid.NewGuid() };
@@ -478,7 +478,7 @@ public sealed class RaftSiloTests : IAsyncLifetime
     [Fact]
     public async Task A_leader_changes_no_members_by_a_catalog_that_may_be_older_than_its_start()
     {
-        // As after a restart: the silos have a catalog, and none has followed one with its introduction.
+        // As after a restart: the silos have a catalog, and none has followed one with its registration.
         _families["sums"] = new FamilySettings("sums", 1, 3, TimeSpan.FromSeconds(10), static _ =>
             throw new InvalidOperationException("stops following")
         );

@@ -10,7 +10,7 @@ internal sealed class CatalogScene
 {
     private long _index;
 
-    /// <summary>A cluster whose founders have introduced themselves with binaries of a level.</summary>
+    /// <summary>A cluster whose founders have registered with binaries of a level.</summary>
     public CatalogScene(string founders = "db-0 db-1 db-2", int level = FeatureLevels.Known)
     {
         var silos = founders
@@ -32,7 +32,7 @@ internal sealed class CatalogScene
 
     public SiloBinding this[string silo] => Catalog.BindingOf(silo)!;
 
-    /// <summary>A silo introduces itself, and declares its claim where the level allows that.</summary>
+    /// <summary>A silo registers, and declares its claim where the level allows that.</summary>
     public void Start(string silo, HolderSetting holderSetting = HolderSetting.None, int level = FeatureLevels.Known)
     {
         var known = Catalog.BindingOf(silo);

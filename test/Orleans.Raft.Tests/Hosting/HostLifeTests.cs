@@ -60,7 +60,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         _disk.Hang();
         await _stages.Values[1].OnStart(CancellationToken.None);
 
-        // It notes that it introduces itself.
+        // It notes that it registers.
         Assert.True(SpinWait.SpinUntil(() => _disk.HeldCount > 0, TimeSpan.FromSeconds(10)));
         await _host.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(20));
     }
@@ -220,8 +220,8 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         if (hadGrain)
         {
             var grain = new ExclusiveScheduler();
-            _host.Adoption.Adopt(group.Descriptor.Id, grain);
-            _host.Adoption.GiveBack(group.Descriptor.Id, grain);
+            _host.Scheduling.Attach(group.Descriptor.Id, grain);
+            _host.Scheduling.Detach(group.Descriptor.Id, grain);
         }
 
         using var mayGoOn = new ManualResetEventSlim();
@@ -328,7 +328,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         // All silos start anew: nobody has applied anything when the catalog is first looked at.
         await StartAsync();
         _host.StartOn(PoolScheduler.Instance);
-        _host.Opened.Introduction.HadReplicas = false;
+        _host.Opened.Registration.HadReplicas = false;
         await _stages.Values[1].OnStart(CancellationToken.None);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
@@ -511,7 +511,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         Assert.True(SpinWait.SpinUntil(() => CatalogHere().Silos[0].OpenCounter > 0, TimeSpan.FromSeconds(20)));
         var catalog = CatalogHere();
         var former = catalog with { Silos = catalog.Silos.SetItem(0, catalog.Silos[0] with { IsGone = true }) };
-        await _host.Opened.Introduction.ReadmitAsync(former, CancellationToken.None);
+        await _host.Opened.Registration.ReadmitAsync(former, CancellationToken.None);
         Assert.True(CatalogHere().Silos[0].IsRetired);
         await _host.DisposeAsync();
     }
@@ -635,7 +635,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         await _host.DisposeAsync();
     }
 
-    // The silo alone has a family of groups and has introduced itself.
+    // The silo alone has a family of groups and has registered.
     private async Task<GroupRuntime> RunFamilyAsync(int groups, IReplicaScheduler? endpoint = null)
     {
         (_family, _familyGroups) = ("orders", groups);
@@ -698,7 +698,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
     // Silos that were there in an earlier life of this one.
     private Task AnnounceAsync(params string[] silos) => WishAsync([.. silos.Select(Newcomer)]);
 
-    // In an earlier life. The silo does not introduce itself in it: this store does not count how often it was opened,
+    // In an earlier life. The silo does not register in it: this store does not count how often it was opened,
     // and the next life would be refused.
     private async Task WishAsync(params MetaCommand[] commands)
     {
@@ -798,7 +798,7 @@ public sealed class HostLifeTests : ILogStoreFactory, IStateStoreFactory, ISiloL
         );
         var birth = new WriteBatch();
         birth.SetConfState(log, ConfState.Of(areLost ? [one] : members.Select(member => member.Replica)));
-        birth.SetMetadata(log, MetaCodec.Encode(new MetaRecord(genesis, [], one, [.. members]) { Introduced = 0 }));
+        birth.SetMetadata(log, MetaCodec.Encode(new MetaRecord(genesis, [], one, [.. members]) { Registered = 0 }));
         await _disk.WriteAsync(birth);
     }
 

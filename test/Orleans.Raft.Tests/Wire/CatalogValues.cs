@@ -77,7 +77,7 @@ internal static class CatalogValues
                     new MetaRecord(Genesis, ["orders", "carts"], new ReplicaId(2), [Staying, Leaving])
                     {
                         IsRecovering = true,
-                        Introduced = 0,
+                        Registered = 0,
                     }
                 ),
                 Again(MetaCodec.ReadRecord, MetaCodec.Encode)

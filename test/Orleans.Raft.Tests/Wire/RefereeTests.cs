@@ -55,7 +55,7 @@ public sealed class RefereeTests
     [InlineData(null)]
     [InlineData(0L)]
     [InlineData(7L)]
-    public void What_a_batch_says_of_its_sender_comes_back(long? introduced)
+    public void What_a_batch_says_of_its_sender_comes_back(long? registered)
     {
         var header = new ChannelHeader(
             ChannelCodec.ProtocolVersion,
@@ -71,12 +71,12 @@ public sealed class RefereeTests
         {
             FromAddress = "here",
             FromProcess = Guid.NewGuid(),
-            FromIntroduced = introduced,
+            FromRegistered = registered,
         };
         Assert.Equal(header, ChannelCodec.Read(ChannelCodec.Encode(header, [])).Header);
         Assert.Equal(
-            (ulong)(introduced + 1 ?? 0),
-            Schema.ChannelBatch.Parser.ParseFrom(ChannelCodec.Encode(header, [])).FromIntroduced
+            (ulong)(registered + 1 ?? 0),
+            Schema.ChannelBatch.Parser.ParseFrom(ChannelCodec.Encode(header, [])).FromRegistered
         );
     }
 

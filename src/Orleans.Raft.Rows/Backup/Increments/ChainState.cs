@@ -8,10 +8,10 @@ namespace Orleans.Raft.Storage.Backup;
 /// The catalog's record of the chain that the schedule is extending, as a part of <see cref="BackupMetadata"/>
 /// (docs/safety/backups.md#increments). Each method is one step of the chain's life, and changes nothing if it is repeated.
 /// </summary>
-/// <param name="Round">The round to which the groups are raised before the next restore point.</param>
-/// <param name="Kept">The first round whose change records are still needed. Above <paramref name="Round"/>, recording
+/// <param name="Era">The era to which the groups are raised before the next restore point.</param>
+/// <param name="Kept">The first era whose change records are still needed. Above <paramref name="Era"/>, recording
 /// is off.</param>
-internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
+internal sealed record ChainState([property: JsonPropertyName("round")] uint Era, uint Kept) : MetadataObject
 {
     public static ChainState None { get; } = new(0, 1);
 
@@ -19,7 +19,7 @@ internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
     public ChainLink? Last { get; init; }
 
     /// <summary>
-    /// While a scheduled full backup is being written: the round from which its first increment will need change records.
+    /// While a scheduled full backup is being written: the era from which its first increment will need change records.
     /// </summary>
     public uint? Pinned { get; init; }
 
@@ -34,24 +34,24 @@ internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
     public TimeSpan StallLimit { get; init; }
 
     [JsonIgnore]
-    public bool IsRecording => Kept <= Round;
+    public bool IsRecording => Kept <= Era;
 
     /// <summary>A scheduled full backup is about to take its restore point.</summary>
     public ChainState Pin(TimeSpan stallLimit) =>
         this with
         {
-            Round = Math.Max(Round, Kept),
-            Pinned = Math.Max(Round, Kept),
+            Era = Math.Max(Era, Kept),
+            Pinned = Math.Max(Era, Kept),
             StallLimit = stallLimit,
         };
 
     /// <summary>That backup has ended. If it has a link, the next increment begins a new chain on it.</summary>
-    /// <remarks>An increment may still be running on the former link, so only the rounds before both are given up.</remarks>
+    /// <remarks>An increment may still be running on the former link, so only the eras before both are given up.</remarks>
     public ChainState Unpin(ChainLink? link) =>
-        link is not null && Pinned is not null && Kept <= link.Round
+        link is not null && Pinned is not null && Kept <= link.Era
             ? Reach(link) with
             {
-                Kept = Math.Max(Kept, Math.Min(link.Round, Last?.Round ?? link.Round)),
+                Kept = Math.Max(Kept, Math.Min(link.Era, Last?.Era ?? link.Era)),
                 Pinned = null,
             }
             : this with
@@ -61,22 +61,17 @@ internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
 
     /// <summary>An increment is complete. If a new chain has begun meanwhile, it stays the end of the old one.</summary>
     public ChainState Extend(ChainLink previous, ChainLink link) =>
-        Last == previous
-            ? Reach(link) with
-            {
-                Kept = Math.Max(Kept, Math.Min(link.Round, Pinned ?? link.Round)),
-            }
-            : this;
+        Last == previous ? Reach(link) with { Kept = Math.Max(Kept, Math.Min(link.Era, Pinned ?? link.Era)) } : this;
 
     /// <summary>The chain ends. The groups go on recording only if a full backup is about to begin the next one.</summary>
-    public ChainState Drop() => Pinned is { } round ? this with { Last = null, Kept = Math.Max(Kept, round) } : End();
+    public ChainState Drop() => Pinned is { } era ? this with { Last = null, Kept = Math.Max(Kept, era) } : End();
 
-    /// <summary>The chain ends, and the groups stop recording. The next chain uses higher rounds than any before.</summary>
+    /// <summary>The chain ends, and the groups stop recording. The next chain uses higher eras than any before.</summary>
     /// <param name="kept">A group's own number, if it is ahead of the catalog.</param>
     public ChainState End(uint kept = 0) =>
         this with
         {
-            Kept = Math.Max(Math.Max(Kept, kept), Round + 1),
+            Kept = Math.Max(Math.Max(Kept, kept), Era + 1),
             Last = null,
             Pinned = null,
         };
@@ -84,7 +79,7 @@ internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
     private ChainState Reach(ChainLink link) =>
         this with
         {
-            Round = Math.Max(Round, link.Round + 1),
+            Era = Math.Max(Era, link.Era + 1),
             Last = link,
             Reached = link.Number == 0 && Reached > link.Time ? Reached : link.Time,
         };
@@ -96,7 +91,7 @@ internal sealed record ChainState(uint Round, uint Kept) : MetadataObject
 /// <param name="Number">0 for the full backup.</param>
 /// <param name="Time">Its restore point.</param>
 /// <param name="Silo">The silo that has written it.</param>
-/// <param name="Round">Every change after its restore point is recorded under this round or a later one.</param>
+/// <param name="Era">Every change after its restore point is recorded under this era or a later one.</param>
 /// <param name="History">What must stay the same for the change records to tell all changes.</param>
 internal sealed record ChainLink(
     string Name,
@@ -104,7 +99,7 @@ internal sealed record ChainLink(
     int Number,
     DateTimeOffset Time,
     string Silo,
-    uint Round,
+    [property: JsonPropertyName("round")] uint Era,
     ChainHistory History
 ) : MetadataObject
 {
@@ -131,8 +126,8 @@ internal sealed record ChainLink(
             BytesBefore = Bytes,
         };
 
-    public static ChainLink Of(RaftBackup backup, uint round, ChainHistory history) =>
-        new(backup.Name, backup.Id, backup.Increment?.Number ?? 0, backup.Time, backup.Silo, round, history)
+    public static ChainLink Of(RaftBackup backup, uint era, ChainHistory history) =>
+        new(backup.Name, backup.Id, backup.Increment?.Number ?? 0, backup.Time, backup.Silo, era, history)
         {
             Records = (backup.Increment?.RecordsBefore ?? 0) + backup.Parts.Sum(static part => part.Records),
             Bytes = (backup.Increment?.BytesBefore ?? 0) + backup.Bytes,

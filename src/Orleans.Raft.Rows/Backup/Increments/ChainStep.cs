@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.Backup;
 
 /// <summary>
 /// What a <see cref="BackupRun"/> does around its barrier entry to become a link of a chain
-/// (docs/safety/backups.md#increments). Before the barrier entry it raises the round of all groups. Afterwards it
+/// (docs/safety/backups.md#increments). Before the barrier entry it raises the era of all groups. Afterwards it
 /// reads from the views whether the groups are recording changes, and for an increment, whether they have recorded all
 /// since its predecessor.
 /// </summary>
@@ -21,18 +21,18 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
     private const int GroupsAtOnce = 32;
 
     // The groups' answers, so that a repeated attempt need not ask them again.
-    private readonly ConcurrentDictionary<(RaftGroupId Group, uint Round, uint Kept), uint> _raised = new();
+    private readonly ConcurrentDictionary<(RaftGroupId Group, uint Era, uint Kept), uint> _raised = new();
     private string[] _elsewhere = [];
     private ChainHistory? _history;
-    private uint? _round;
+    private uint? _era;
     private int _failures;
 
     public ChainLink? Previous => previous;
 
     /// <summary>The link that a complete backup is; null if it can't have increments.</summary>
-    public ChainLink? LinkOf(RaftBackup backup) => _round is { } round ? ChainLink.Of(backup, round, _history!) : null;
+    public ChainLink? LinkOf(RaftBackup backup) => _era is { } era ? ChainLink.Of(backup, era, _history!) : null;
 
-    /// <summary>Raises the groups' round. Returns why the attempt to take a barrier entry must be repeated, or null.</summary>
+    /// <summary>Raises the groups' era. Returns why the attempt to take a barrier entry must be repeated, or null.</summary>
     /// <param name="groups">All groups of the backup.</param>
     /// <param name="elsewhere">The families whose records another storage has. All links of a chain have the same.</param>
     /// <param name="cancellationToken">Ends the attempt.</param>
@@ -44,7 +44,7 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
     {
         _elsewhere = elsewhere;
         _history = null;
-        _round = null;
+        _era = null;
         if (_failures >= MaxFailures)
         {
             return null;
@@ -69,14 +69,14 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
             return null;
         }
 
-        var rounds = new ChangeRounds[groups.Length];
+        var eras = new ChangeEras[groups.Length];
         await ForAllAsync(groups.Length, cancellationToken, async (index, stopping) =>
         {
             var query = ChangeCodec.Encode(new ChangeQuery { View = groups[index].BarrierId.ToBytes() });
-            rounds[index] = ChangeCodec.ReadAnswer(await groups[index].ReadAsync(query, stopping)).Rounds;
+            eras[index] = ChangeCodec.ReadAnswer(await groups[index].ReadAsync(query, stopping)).Eras;
         });
-        var least = rounds.Min(static one => one.Round);
-        if (Array.FindIndex(rounds, one => !one.Cover(previous?.Round ?? least)) is >= 0 and var lacking)
+        var least = eras.Min(static one => one.Era);
+        if (Array.FindIndex(eras, one => !one.Cover(previous?.Era ?? least)) is >= 0 and var lacking)
         {
             _raised.Clear();
             var reason = $"the group {groups[lacking].Id} has not recorded all changes";
@@ -94,7 +94,7 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
             }
         }
 
-        _round = least;
+        _era = least;
         return null;
     }
 
@@ -141,25 +141,25 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
         var command = ChangeCodec.Encode(
             new ChangeCommand
             {
-                Rounds = new() { Round = chain.Round, Kept = chain.Kept },
+                Eras = new() { Era = chain.Era, Kept = chain.Kept },
             }
         );
         var kept = new uint[groups.Length];
         await ForAllAsync(groups.Length, cancellationToken, async (index, stopping) =>
         {
-            var asked = (groups[index], chain.Round, chain.Kept);
+            var asked = (groups[index], chain.Era, chain.Kept);
             if (!_raised.TryGetValue(asked, out kept[index]))
             {
                 var answer = await silo.Groups.Get(groups[index]).ProposeAtOnceAsync(command, stopping);
-                kept[index] = _raised[asked] = ChangeCodec.ReadAnswer(answer).Rounds.Kept;
+                kept[index] = _raised[asked] = ChangeCodec.ReadAnswer(answer).Eras.Kept;
             }
         });
 
-        // A recovery of the catalog may have taken it back to earlier rounds than the groups have.
-        if (previous is null && kept.Max() is var ahead && ahead > chain.Round)
+        // A recovery of the catalog may have taken it back to earlier eras than the groups have.
+        if (previous is null && kept.Max() is var ahead && ahead > chain.Era)
         {
             await silo.MetadataStore.ChangeAsync(
-                now => now.ChainOrNone.Round < ahead ? now with { Chain = now.ChainOrNone.End(ahead) } : now,
+                now => now.ChainOrNone.Era < ahead ? now with { Chain = now.ChainOrNone.End(ahead) } : now,
                 cancellationToken
             );
             return "the groups were ahead of the catalog";

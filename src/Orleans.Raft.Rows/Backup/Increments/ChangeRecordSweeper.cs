@@ -23,7 +23,7 @@ internal sealed class ChangeRecordSweeper(BackupContext context, BackupPeers pee
     private static readonly TimeSpan IdleInterval = TimeSpan.FromMinutes(1);
 
     private readonly BackupContext _silo = context;
-    private (ChainLink? Last, uint Round, long Since) _progress;
+    private (ChainLink? Last, uint Era, long Since) _progress;
 
     private uint Kept => _silo.MetadataStore.Known.ChainOrNone.Kept;
 
@@ -46,9 +46,9 @@ internal sealed class ChangeRecordSweeper(BackupContext context, BackupPeers pee
     private async Task EndStalledChainAsync(BackupMetadata metadata, CancellationToken stopping)
     {
         var chain = metadata.ChainOrNone;
-        if (!chain.IsRecording || (chain.Last, chain.Round) != (_progress.Last, _progress.Round))
+        if (!chain.IsRecording || (chain.Last, chain.Era) != (_progress.Last, _progress.Era))
         {
-            _progress = (chain.Last, chain.IsRecording ? chain.Round : 0, _silo.Time.GetTimestamp());
+            _progress = (chain.Last, chain.IsRecording ? chain.Era : 0, _silo.Time.GetTimestamp());
             return;
         }
 
@@ -66,7 +66,7 @@ internal sealed class ChangeRecordSweeper(BackupContext context, BackupPeers pee
 
         await _silo.MetadataStore.ChangeAsync(
             now =>
-                now.Chain is { } same && (same.Last, same.Round, same.Pinned) == (chain.Last, chain.Round, chain.Pinned)
+                now.Chain is { } same && (same.Last, same.Era, same.Pinned) == (chain.Last, chain.Era, chain.Pinned)
                     ? now with
                     {
                         Chain = same.End(),
@@ -82,8 +82,8 @@ internal sealed class ChangeRecordSweeper(BackupContext context, BackupPeers pee
     {
         var query = ChangeCodec.Encode(new ChangeQuery { Since = Kept });
         var state = ChangeCodec.ReadAnswer(await replica.QueryAsync(query, cancellationToken));
-        var kept = await KeptForAsync(state.Rounds, cancellationToken);
-        if (!state.HasStaleChangeRecords && !(state.Rounds.IsRecording && state.Rounds.Round < kept))
+        var kept = await KeptForAsync(state.Eras, cancellationToken);
+        if (!state.HasStaleChangeRecords && !(state.Eras.IsRecording && state.Eras.Era < kept))
         {
             return false;
         }
@@ -91,7 +91,7 @@ internal sealed class ChangeRecordSweeper(BackupContext context, BackupPeers pee
         var command = ChangeCodec.Encode(
             new ChangeCommand
             {
-                Rounds = new() { Kept = kept },
+                Eras = new() { Kept = kept },
                 Sweeps = true,
             }
         );
@@ -101,13 +101,13 @@ internal sealed class ChangeRecordSweeper(BackupContext context, BackupPeers pee
 
     // A group that is recording while the catalog says that none should: either this silo's catalog is behind, or a
     // recovery has taken the catalog back.
-    private async Task<uint> KeptForAsync(ChangeRounds rounds, CancellationToken cancellationToken)
+    private async Task<uint> KeptForAsync(ChangeEras eras, CancellationToken cancellationToken)
     {
         var chain = _silo.MetadataStore.Known.ChainOrNone;
-        if (!chain.IsRecording && rounds.IsRecording && chain.Kept <= rounds.Round)
+        if (!chain.IsRecording && eras.IsRecording && chain.Kept <= eras.Era)
         {
             chain = (await _silo.MetadataStore.ReadAsync(cancellationToken)).ChainOrNone;
-            return chain.IsRecording ? chain.Kept : Math.Max(chain.Kept, rounds.Round + 1);
+            return chain.IsRecording ? chain.Kept : Math.Max(chain.Kept, eras.Era + 1);
         }
 
         return chain.Kept;

@@ -26,10 +26,10 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     public string Kind => kind;
 
     /// <inheritdoc/>
-    public virtual string? MigrationCall => null;
+    public virtual string? MoveCall => null;
 
     /// <inheritdoc/>
-    public virtual bool FollowsMigrations => true;
+    public virtual bool FollowsMoves => true;
 
     /// <inheritdoc/>
     public async Task<(long Records, int Largest)> WriteAsync(
@@ -134,7 +134,7 @@ internal abstract class RecordBackupFamily(string name, string kind, TimeProvide
     );
 
     /// <summary>
-    /// The records of a group's view that have changed from a round on, each once, in at least one page.
+    /// The records of a group's view that have changed from an era on, each once, in at least one page.
     /// </summary>
     protected abstract IAsyncEnumerable<BarrierViewPage> ReadChangesAsync(
         BarrierView group,

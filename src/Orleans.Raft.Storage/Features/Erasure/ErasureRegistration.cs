@@ -34,8 +34,8 @@ internal static class ErasureRegistration
                 parts.Time
             )
             {
-                RequireWhole = () => MigrationHost.RequireWhole(silo, name),
-                IsWhole = () => MigrationHost.IsWhole(silo, name),
+                RequireWhole = () => MoveHost.RequireWhole(silo, name),
+                IsWhole = () => MoveHost.IsWhole(silo, name),
                 KeyRetention = options.Move is null ? longestLifeOf(options.ClearedStateRetention) : null,
                 FeedRetention = longestLifeOf(options.ChangeRetention),
             };

@@ -40,7 +40,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
     private const int MaxClears = 250_000;
 
     private static readonly byte[] HeadKey = [StoredTags.StateRows.FeedHead];
-    private static readonly byte[] GateKey = [StoredTags.StateRows.MigrationGate];
+    private static readonly byte[] GateKey = [StoredTags.StateRows.MoveGate];
     private static readonly KeyRange Changes = KeyRange.OfPrefix([ChangePrefix]);
     private static readonly KeyRange Tails = KeyRange.OfPrefix([TailPrefix]);
 
@@ -90,7 +90,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
             _loadedFor = (rows.Generation, write.Constants);
         }
 
-        if (_tail is null || write.IsMigrating)
+        if (_tail is null || write.IsMoving)
         {
             return;
         }
@@ -159,8 +159,8 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
         || Math.Abs(request.Now - head.CutoffTime) >= request.Retention
         || tail?.Clears - head.CutoffClears >= MaxClears;
 
-    private static FeedAnswer AnswerOf(GroupConstants constants, MigrationGate gate) =>
-        gate.Stage is not MigrationStage.Open ? new() { IsMoving = true }
+    private static FeedAnswer AnswerOf(GroupConstants constants, MoveGate gate) =>
+        gate.Stage is not MoveStage.Open ? new() { IsMoving = true }
         : constants.Slots is [var slots] ? new() { First = slots.First, Last = slots.Last }
         : new();
 
@@ -216,7 +216,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
 
     private FeedAnswer Start(IScannedRows rows, CommandPosition position, FeedRequest request)
     {
-        var gate = MigrationGate.Decode(rows.Get(GateKey));
+        var gate = MoveGate.Decode(rows.Get(GateKey));
         var answer = AnswerOf(storedConstants.Of(rows), gate);
         if (!answer.HasFirst)
         {
@@ -257,7 +257,7 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
     private FeedAnswer Read(GenerationRows rows, FeedRequest request)
     {
         var constants = storedConstants.Of(rows);
-        var gate = MigrationGate.Decode(rows.Get(GateKey));
+        var gate = MoveGate.Decode(rows.Get(GateKey));
         var answer = AnswerOf(constants, gate);
         if (
             !answer.HasFirst

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// too. It differs from the row as soon as that record is written, and nothing is lost by that. A <b>phantom</b> is an
 /// alias that the listing no longer names, such as a copy under a guessed key.
 /// </summary>
-internal sealed partial class CollidingRows(ProviderMigration migration, StorageProbe probe)
+internal sealed partial class CollidingRows(ProviderMove move, StorageProbe probe)
 {
     // Bounds the memory of a command. More states take several passes through the keys.
     private const int StatesPerPass = 500_000;
@@ -20,12 +20,9 @@ internal sealed partial class CollidingRows(ProviderMigration migration, Storage
     private readonly Dictionary<RaftStateId, (RecordVersion Version, bool IsPhantom)> _aliases = [];
 
     /// <summary>Returns a test for the records that share a row with another; null if none does.</summary>
-    public async Task<Predicate<RaftStateId>?> FindAsync(
-        MigrationState migrationState,
-        CancellationToken cancellationToken
-    )
+    public async Task<Predicate<RaftStateId>?> FindAsync(MoveState moveState, CancellationToken cancellationToken)
     {
-        var passes = 1 + (ulong)((migrationState.Copied ?? 0) / StatesPerPass);
+        var passes = 1 + (ulong)((moveState.Copied ?? 0) / StatesPerPass);
         return passes == 1 && await FindUnderAsync(KeyCollisionKinds.All) is null
             ? null
             : await FindUnderAsync(await probe.FindFoldingAsync(cancellationToken));
@@ -55,51 +52,44 @@ internal sealed partial class CollidingRows(ProviderMigration migration, Storage
     /// <exception cref="RaftException">It does. Both would get a copy, and each write would then outdate the other.</exception>
     public async Task RequireDistinctAsync(CancellationToken cancellationToken)
     {
-        var folding = await migration.FindFoldingAsync(cancellationToken);
+        var folding = await move.FindFoldingAsync(cancellationToken);
         if (folding == default)
         {
             return;
         }
 
-        var providers = new OtherProviders(migration);
-        await foreach (var id in migration.ListAsync(cancellationToken).Where(migration.Classes.IsKnown))
+        var providers = new OtherProviders(move);
+        await foreach (var id in move.ListAsync(cancellationToken).Where(move.Classes.IsKnown))
         {
             if (
                 await providers.LeadsHereAsync(id, cancellationToken)
                 && probe.IsSecondOfRow(id, folding)
-                && (await migration.Classes.Find(id).Class.ReadAsync(migration.Other, id, cancellationToken)).Exists
+                && (await move.Classes.Find(id).Class.ReadAsync(move.Other, id, cancellationToken)).Exists
             )
             {
                 // Every viewer sees the refusal, so it names no key.
-                throw MigrationManagement.Refused(
-                    $"A listed state {probe.SharedRow(id)} A rehearsal names the states."
-                );
+                throw MoveManagement.Refused($"A listed state {probe.SharedRow(id)} A rehearsal names the states.");
             }
         }
     }
 
     /// <summary>Finds the aliases of a move in. On the way back only phantoms count: a grain would lose any other.</summary>
-    public async Task FindAliasesAsync(
-        MigrationState migrationState,
-        bool goesBack,
-        CancellationToken cancellationToken
-    )
+    public async Task FindAliasesAsync(MoveState moveState, bool goesBack, CancellationToken cancellationToken)
     {
-        if (migrationState.IsOutward || await FindAsync(migrationState, cancellationToken) is not { } shares)
+        if (moveState.IsOutward || await FindAsync(moveState, cancellationToken) is not { } shares)
         {
             return;
         }
 
         var folding = await probe.FindFoldingAsync(cancellationToken);
-        var listed = await migration
-            .ListAsync(cancellationToken)
+        var listed = await move.ListAsync(cancellationToken)
             .Where(id => shares(id))
             .ToHashSetAsync(cancellationToken: cancellationToken);
         var rows = RecordsAsync(cancellationToken).Where(id => shares(id)).Distinct().GroupBy(id => folding.HashOf(id));
         await foreach (var row in rows)
         {
             var all = await Task.WhenAll(
-                row.Select(async id => (Id: id, Found: await migration.Groups.ReadAsync(id, cancellationToken)))
+                row.Select(async id => (Id: id, Found: await move.Groups.ReadAsync(id, cancellationToken)))
             );
 
             // One record of each row is always compared. A listing need not name a row that its grain has cleared.
@@ -122,14 +112,14 @@ internal sealed partial class CollidingRows(ProviderMigration migration, Storage
     /// <summary>Whether a record was found to be an alias, and has not changed since.</summary>
     public async ValueTask<bool> IsAliasAsync(RaftStateId id, CancellationToken cancellationToken) =>
         _aliases.TryGetValue(id, out var alias)
-        && (await migration.Groups.ReadAsync(id, cancellationToken)).Record?.Version == alias.Version;
+        && (await move.Groups.ReadAsync(id, cancellationToken)).Record?.Version == alias.Version;
 
     /// <summary>Names the phantoms. They stay, because the earlier listing may have been the right one.</summary>
     public void LogPhantoms()
     {
         foreach (var (id, _) in _aliases.Where(static one => one.Value.IsPhantom))
         {
-            LogPhantom(migration.Logger, migration.Provider, id);
+            LogPhantom(move.Logger, move.Provider, id);
         }
     }
 
@@ -144,23 +134,21 @@ internal sealed partial class CollidingRows(ProviderMigration migration, Storage
     {
         // No row is ours in a storage that has never been part of a move.
         var mayBeOwn =
-            migration.State.Phase is not RaftMovePhase.InRaft
-            || await migration.Other.ReadMarkerAsync(cancellationToken) is { Turn: > 0 };
+            move.State.Phase is not RaftMovePhase.InRaft
+            || await move.Other.ReadMarkerAsync(cancellationToken) is { Turn: > 0 };
         await foreach (var chunk in listing.Chunk(StatesPerPass).WithCancellation(cancellationToken))
         {
             var inexact = chunk
-                .Where(id => mayBeOwn && migration.Classes.MayBeInexact(id))
+                .Where(id => mayBeOwn && move.Classes.MayBeInexact(id))
                 .ToLookup(KeyCollisionKinds.All.HashOf);
             var own = new HashSet<RaftStateId>();
-            var records = migration.Groups.ListAsync(MigrationRows.Records, cancellationToken);
+            var records = move.Groups.ListAsync(MoveRows.Records, cancellationToken);
             await foreach (var record in records.TakeWhile(_ => inexact.Count > 0))
             {
                 // A record that is left out has not written the row of a known state.
                 foreach (
                     var id in inexact[KeyCollisionKinds.All.HashOf(record)]
-                        .Where(id =>
-                            id != record && !(migration.Classes.IsKnown(id) && migration.Classes.IsLeftOut(record))
-                        )
+                        .Where(id => id != record && !(move.Classes.IsKnown(id) && move.Classes.IsLeftOut(record)))
                 )
                 {
                     var folding = await probe.FindFoldingAsync(cancellationToken);
@@ -175,13 +163,10 @@ internal sealed partial class CollidingRows(ProviderMigration migration, Storage
         }
     }
 
-    private static bool IsCopy(MigratedRecord found) =>
-        found.Record is { } record && MigrationETags.IsCopy(record.Operation);
+    private static bool IsCopy(MovedRecord found) => found.Record is { } record && MoveETags.IsCopy(record.Operation);
 
     private IAsyncEnumerable<RaftStateId> RecordsAsync(CancellationToken cancellationToken) =>
-        migration
-            .Groups.ListAsync(MigrationRows.Records, cancellationToken)
-            .Where(id => !migration.Classes.IsLeftOut(id));
+        move.Groups.ListAsync(MoveRows.Records, cancellationToken).Where(id => !move.Classes.IsLeftOut(id));
 
     [LoggerMessage(
         10,

@@ -14,11 +14,11 @@ internal static class ListingSlotSorter
     private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(250);
 
     public static async IAsyncEnumerable<RaftStateId> BySlotAsync(
-        ProviderMigration migration,
+        ProviderMove move,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        await using var states = migration.ListAsync(cancellationToken).GetAsyncEnumerator(cancellationToken);
+        await using var states = move.ListAsync(cancellationToken).GetAsyncEnumerator(cancellationToken);
         var part = new PriorityQueue<RaftStateId, int>();
         var next = states.MoveNextAsync().AsTask();
         var filling = default(Deadline);
@@ -28,15 +28,15 @@ internal static class ListingSlotSorter
             {
                 if (part.Count == 0)
                 {
-                    filling = Deadline.After(LongestWait, migration.Time);
+                    filling = Deadline.After(LongestWait, move.Time);
                 }
 
-                part.Enqueue(states.Current, await SlotOfAsync(states.Current, migration.Router, cancellationToken));
+                part.Enqueue(states.Current, await SlotOfAsync(states.Current, move.Router, cancellationToken));
                 next = states.MoveNextAsync().AsTask();
                 await (
                     next.IsCompleted
                         ? Task.CompletedTask
-                        : next.CompletesWithinAsync(filling.Left, migration.Time, cancellationToken)
+                        : next.CompletesWithinAsync(filling.Left, move.Time, cancellationToken)
                 );
                 var isWhole =
                     !next.IsCompletedSuccessfully || !await next || part.Count >= Platform.Current.Limit(MostStates);

@@ -9,7 +9,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// of later changes. So the state's group counts each insert before it is sent, and again when its outcome is known.
 /// While that number is odd, no other mirror writes the state, which therefore stays pending.
 /// </summary>
-internal sealed class MirrorInsertGate(ProviderMigration migration)
+internal sealed class MirrorInsertGate(ProviderMove move)
 {
     /// <summary>An insert that has not arrived after so long is taken to be lost.</summary>
     public static readonly TimeSpan ArrivalLimit = TimeSpan.FromMinutes(1);
@@ -28,7 +28,7 @@ internal sealed class MirrorInsertGate(ProviderMigration migration)
     public async Task<ulong?> AdmitAsync(
         RaftStateId id,
         StateClass type,
-        (NonRaftState Target, MigratedRecord Found) read,
+        (NonRaftState Target, MovedRecord Found) read,
         CancellationToken cancellationToken
     )
     {
@@ -39,11 +39,11 @@ internal sealed class MirrorInsertGate(ProviderMigration migration)
         }
 
         // Read after the number. So an insert is admitted only while there is no row, and a row shows that it has arrived.
-        var hasRow = (await type.ReadAsync(migration.Other, id, cancellationToken)).HasETag;
+        var hasRow = (await type.ReadAsync(move.Other, id, cancellationToken)).HasETag;
         if (known.IsInserting)
         {
             var doubt = Observe(id, known.Inserts);
-            if (hasRow || migration.Time.GetElapsedTime(doubt.Since) >= ArrivalLimit)
+            if (hasRow || move.Time.GetElapsedTime(doubt.Since) >= ArrivalLimit)
             {
                 await TryCountAsync(read.Found, known.Inserts, cancellationToken);
             }
@@ -51,7 +51,7 @@ internal sealed class MirrorInsertGate(ProviderMigration migration)
             return hasRow || doubt.Cause is null ? null : throw new RaftException(doubt.Cause);
         }
 
-        var deadline = Deadline.After(SendLimit, migration.Time);
+        var deadline = Deadline.After(SendLimit, move.Time);
         if (hasRow || !await TryCountAsync(read.Found, known.Inserts, cancellationToken))
         {
             return null;
@@ -71,7 +71,7 @@ internal sealed class MirrorInsertGate(ProviderMigration migration)
     /// for as long as it waits again. A single failure does not show that the move is stuck.
     /// </summary>
     public void OnFailed(RaftStateId id, ulong number, string cause) =>
-        _doubts[id] = new(number, migration.Time.GetTimestamp(), _round, _doubts.ContainsKey(id) ? cause : null);
+        _doubts[id] = new(number, move.Time.GetTimestamp(), _round, _doubts.ContainsKey(id) ? cause : null);
 
     /// <summary>Forgets the states that the mirror's last round has not found waiting.</summary>
     public void EndRound()
@@ -91,13 +91,13 @@ internal sealed class MirrorInsertGate(ProviderMigration migration)
                 {
                     Round = _round,
                 }
-                : new(number, migration.Time.GetTimestamp(), _round, Cause: null);
+                : new(number, move.Time.GetTimestamp(), _round, Cause: null);
 
-    private async Task<bool> TryCountAsync(MigratedRecord found, ulong number, CancellationToken cancellationToken)
+    private async Task<bool> TryCountAsync(MovedRecord found, ulong number, CancellationToken cancellationToken)
     {
         byte[] body = [.. new MirroredVersion { Inserts = number }.Encode(), .. found.Location.Key];
-        var message = new MigrationMessage(MigrationMessageKind.CountInsert, found.Location.Slot, found.Gate, body);
-        return (await migration.Groups.SendAsync(message, cancellationToken)).Result is GrainResult.Written;
+        var message = new MoveMessage(MoveMessageKind.CountInsert, found.Location.Slot, found.Gate, body);
+        return (await move.Groups.SendAsync(message, cancellationToken)).Result is GrainResult.Written;
     }
 
     private sealed record InDoubtInsert(ulong Number, long Since, int Round, string? Cause);

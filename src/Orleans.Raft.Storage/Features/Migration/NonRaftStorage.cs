@@ -68,9 +68,9 @@ internal sealed class NonRaftStorage(string name, IGrainStorage storage, string 
 
     /// <summary>Requires that this is the storage with which a move began. An empty one would make all states look absent.</summary>
     /// <exception cref="RaftUnavailableException">It is not, or does not answer.</exception>
-    public async Task RequireOfMigrationAsync(ulong firstEpoch, CancellationToken cancellationToken)
+    public async Task RequireOfMoveAsync(ulong firstEpoch, CancellationToken cancellationToken)
     {
-        if (!IsOfMigration(await FindAsync(IsOfMigration, cancellationToken)))
+        if (!IsOfMove(await FindAsync(IsOfMove, cancellationToken)))
         {
             throw new RaftUnavailableException(
                 $"The grain storage '{name}' lacks the state '{MarkerName}' with which the move of '{provider}' began. "
@@ -79,7 +79,7 @@ internal sealed class NonRaftStorage(string name, IGrainStorage storage, string 
             );
         }
 
-        bool IsOfMigration(MoveMarker marker) => marker.IsMoved && (ulong)marker.Turn == firstEpoch;
+        bool IsOfMove(MoveMarker marker) => marker.IsMoved && (ulong)marker.Turn == firstEpoch;
     }
 
     /// <summary>The marker; one of epoch 0 if there is none.</summary>

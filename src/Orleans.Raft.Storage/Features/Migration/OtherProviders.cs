@@ -13,7 +13,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// empty storage. So the state is read under that name, as its grain would do. It is the move's own if the read arrives
 /// at the moving provider, and is skipped only if it is answered from elsewhere.
 /// </summary>
-internal sealed class OtherProviders(ProviderMigration migration)
+internal sealed class OtherProviders(ProviderMove move)
 {
     private readonly ConcurrentDictionary<(string, GrainType, string), Task<string>> _targets = new();
     private readonly ConcurrentDictionary<(string, long), Task<bool>> _takeovers = new();
@@ -28,9 +28,9 @@ internal sealed class OtherProviders(ProviderMigration migration)
     /// <summary>Whether a state's grain names the moving provider, or one that is known to forward to it.</summary>
     public async ValueTask<bool> LeadsHereAsync(RaftStateId id, CancellationToken cancellationToken)
     {
-        foreach (var (type, name) in migration.Classes.FindAll(id))
+        foreach (var (type, name) in move.Classes.FindAll(id))
         {
-            if (await TargetOfAsync(id, type, name, cancellationToken) == migration.Provider)
+            if (await TargetOfAsync(id, type, name, cancellationToken) == move.Provider)
             {
                 return true;
             }
@@ -47,11 +47,11 @@ internal sealed class OtherProviders(ProviderMigration migration)
     /// <exception cref="RaftException">The state exists, and no provider is seen to serve it.</exception>
     public async ValueTask<bool> IsOwnAsync(RaftStateId id, CancellationToken cancellationToken)
     {
-        var type = migration.Classes.Find(id).Class;
+        var type = move.Classes.Find(id).Class;
         var (route, name) = await FindAsync(id, cancellationToken);
 
         // The grain may have cleared its state since the listing, and may then have written it again.
-        if (route is Route.Nowhere && (await type.ReadAsync(migration.Other, id, cancellationToken)).Exists)
+        if (route is Route.Nowhere && (await type.ReadAsync(move.Other, id, cancellationToken)).Exists)
         {
             (route, name) = await FindAsync(id, cancellationToken);
             if (route is Route.Nowhere)
@@ -75,7 +75,7 @@ internal sealed class OtherProviders(ProviderMigration migration)
     private RaftException Unserved(RaftStateId id, string name, string reason) =>
         new(
             $"Its grain names the provider '{name}', which {reason}. If the grain is to find the state in "
-                + $"'{migration.Provider}', let '{name}' forward to that provider. If the row is not to be moved, leave it "
+                + $"'{move.Provider}', let '{name}' forward to that provider. If the row is not to be moved, leave it "
                 + $"out with {StateTypeResolver.RuleThatLeavesOut(id)}."
         );
 
@@ -83,7 +83,7 @@ internal sealed class OtherProviders(ProviderMigration migration)
         StoragesOf(name) switch
         {
             [] => "this silo has not registered",
-            var all when all.Contains(migration.Other.Storage) => $"is a second name of '{migration.Other.Name}'",
+            var all when all.Contains(move.Other.Storage) => $"is a second name of '{move.Other.Name}'",
             _ => "does not have the state",
         };
 
@@ -92,9 +92,9 @@ internal sealed class OtherProviders(ProviderMigration migration)
         [
             .. new[]
             {
-                migration.Services.GetKeyedService<IGrainStorage>(name),
+                move.Services.GetKeyedService<IGrainStorage>(name),
                 name is ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
-                    ? migration.Services.GetService<IGrainStorage>()
+                    ? move.Services.GetService<IGrainStorage>()
                     : null,
             }
                 .OfType<IGrainStorage>()
@@ -105,7 +105,7 @@ internal sealed class OtherProviders(ProviderMigration migration)
     private async ValueTask<(Route Route, string Name)> FindAsync(RaftStateId id, CancellationToken cancellationToken)
     {
         var found = (Route: Route.Elsewhere, Name: "");
-        foreach (var (type, name) in migration.Classes.FindAll(id))
+        foreach (var (type, name) in move.Classes.FindAll(id))
         {
             var route = await RouteOfAsync(id, type, name, cancellationToken);
             if (route is Route.Here)
@@ -130,7 +130,7 @@ internal sealed class OtherProviders(ProviderMigration migration)
     )
     {
         var target = await TargetOfAsync(id, type, name, cancellationToken);
-        if (target == migration.Provider)
+        if (target == move.Provider)
         {
             return Route.Here;
         }
@@ -143,9 +143,7 @@ internal sealed class OtherProviders(ProviderMigration migration)
         // A second name of the storage that the move gives up is one that was meant to follow the provider.
         var trace = new ReadTraces.Trace(id, IsMadeUp: false);
         var exists = false;
-        foreach (
-            var storage in StoragesOf(name).Where(one => one != migration.Other.Storage || name == migration.Other.Name)
-        )
+        foreach (var storage in StoragesOf(name).Where(one => one != move.Other.Storage || name == move.Other.Name))
         {
             try
             {
@@ -173,14 +171,12 @@ internal sealed class OtherProviders(ProviderMigration migration)
         CancellationToken cancellationToken
     )
     {
-        return name == migration.Provider
-            ? name
-            : await Once(_targets, (name, id.GrainId.Type, id.StateName), TraceAsync);
+        return name == move.Provider ? name : await Once(_targets, (name, id.GrainId.Type, id.StateName), TraceAsync);
 
         async Task<string> TraceAsync()
         {
             var key = $"{Platform.Current.NewGuid():N}";
-            if (migration.Classes.KeysOf(id.GrainId.Type) is KeyKind.Integer)
+            if (move.Classes.KeysOf(id.GrainId.Type) is KeyKind.Integer)
             {
                 key = $"7{key[^15..]}".ToUpperInvariant();
             }
@@ -196,7 +192,7 @@ internal sealed class OtherProviders(ProviderMigration migration)
 
             cancellationToken.ThrowIfCancellationRequested();
             return HasArrived(trace, id, name)
-                ? migration.Provider
+                ? move.Provider
                 : trace.Arrivals.Keys.Min(StringComparer.Ordinal) ?? name;
         }
     }
@@ -209,22 +205,17 @@ internal sealed class OtherProviders(ProviderMigration migration)
         CancellationToken cancellationToken
     )
     {
-        var limited = new NonRaftStorage(name, storage, migration.Provider, migration.Time);
-        var read = await migration.Traces.FollowAsync(trace, () =>
-            type.ReadAsync(limited, trace.Id, cancellationToken)
-        );
+        var limited = new NonRaftStorage(name, storage, move.Provider, move.Time);
+        var read = await move.Traces.FollowAsync(trace, () => type.ReadAsync(limited, trace.Id, cancellationToken));
         return read.Exists;
     }
 
     private bool HasArrived(ReadTraces.Trace trace, RaftStateId id, string name)
     {
-        if (
-            trace.Arrivals.TryGetValue(migration.Provider, out var stored)
-            && stored != migration.Classes.Find(id).Class.Type
-        )
+        if (trace.Arrivals.TryGetValue(move.Provider, out var stored) && stored != move.Classes.Find(id).Class.Type)
         {
             throw new RaftException(
-                $"Its grain names the provider '{name}', which passes it to '{migration.Provider}' in another class. Declare "
+                $"Its grain names the provider '{name}', which passes it to '{move.Provider}' in another class. Declare "
                     + $"that with {nameof(RaftMove.WithState)}<{stored.Name}>(\"{id.GrainId.Type}\", \"{id.StateName}\")."
             );
         }
@@ -235,8 +226,8 @@ internal sealed class OtherProviders(ProviderMigration migration)
     // A provider that moves from or to the same storage answers for its rows, also for those that it has cleared since.
     private async ValueTask<bool> HasTakenOverAsync(string name, CancellationToken cancellationToken)
     {
-        var same = new NonRaftStorage(migration.Other.Name, migration.Other.Storage, name, migration.Time);
-        return migration.MetadataStore.Known.MigrationOf(name)
+        var same = new NonRaftStorage(move.Other.Name, move.Other.Storage, name, move.Time);
+        return move.MetadataStore.Known.MoveOf(name)
                 is { Phase: RaftMovePhase.Moving or RaftMovePhase.InRaft, IsAbandoned: false, FirstEpoch: var first }
             && await Once(_takeovers, (name, first), async () =>
                 await same.ReadMarkerAsync(cancellationToken) is { IsMoved: true } marker && marker.Turn == first

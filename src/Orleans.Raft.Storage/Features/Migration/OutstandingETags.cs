@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// deployment may take the groups' majority away while the grains are still active
 /// (docs/safety/moves.md#move-etags).
 /// </summary>
-internal sealed class OutstandingETags(ProviderMigration migration, IGrainContextAccessor? contexts)
+internal sealed class OutstandingETags(ProviderMove move, IGrainContextAccessor? contexts)
 {
     private readonly ConcurrentDictionary<(ActivationId Holder, RaftStateId Id), MirroredVersion?> _held = new();
     private readonly Lock _gate = new();
@@ -37,14 +37,14 @@ internal sealed class OutstandingETags(ProviderMigration migration, IGrainContex
         lock (_gate)
         {
             if (
-                migration.State is { Phase: RaftMovePhase.InOther } migrationState
+                move.State is { Phase: RaftMovePhase.InOther } moveState
                 && (
-                    migrationState.Epoch != _loading.Epoch
+                    moveState.Epoch != _loading.Epoch
                     || _loading.Task is { IsCompleted: true, IsCompletedSuccessfully: false }
                 )
             )
             {
-                _loading = (migrationState.Epoch, Task.Run(ReadAllAsync));
+                _loading = (moveState.Epoch, Task.Run(ReadAllAsync));
             }
 
             return _loading.Task;
@@ -53,13 +53,13 @@ internal sealed class OutstandingETags(ProviderMigration migration, IGrainContex
 
     private async Task ReadAllAsync()
     {
-        foreach (var chunk in _held.Chunk(MigrationPass.DefaultParallelism))
+        foreach (var chunk in _held.Chunk(MovePass.DefaultParallelism))
         {
             await Task.WhenAll(
                 chunk.Select(async one =>
                     _held.TryUpdate(
                         one.Key,
-                        (await migration.Groups.ReadAsync(one.Key.Id, CancellationToken.None)).Mirrored,
+                        (await move.Groups.ReadAsync(one.Key.Id, CancellationToken.None)).Mirrored,
                         one.Value
                     )
                 )

@@ -6,15 +6,15 @@ using Orleans.Serialization.Serializers;
 namespace Orleans.Raft.Storage.Migration;
 
 /// <summary>Copies, mirrors and compares single states (docs/safety/moves.md#move-copies).</summary>
-internal sealed partial class StateTransfer(ProviderMigration migration, IActivatorProvider activators)
+internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvider activators)
 {
     /// <summary>The command that replaces Raft's version of one state.</summary>
     public const string FetchOne = "orleans-raft move fetch --grain GRAIN --name NAME";
 
-    private readonly StateRecords _records = new(migration.Router, migration.Serializers);
+    private readonly StateRecords _records = new(move.Router, move.Serializers);
 
     private string ForeignRow =>
-        $"'{migration.Other.Name}' does not have what the move has last seen there. It has lost a write, another "
+        $"'{move.Other.Name}' does not have what the move has last seen there. It has lost a write, another "
         + "program has "
         + "written the row, or another state shares it";
 
@@ -22,17 +22,17 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
     /// Copies a state that a grain uses, if its group needs that. Returns what the group has afterwards.
     /// </summary>
     /// <exception cref="RaftException">The state could not be copied.</exception>
-    public async Task<MigratedRecord> EnsureAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
+    public async Task<MovedRecord> EnsureAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {
-        var found = await migration.Groups.ReadAsync(id, cancellationToken);
-        if (found is not { Gate.Stage: MigrationStage.Copying, Record: null })
+        var found = await move.Groups.ReadAsync(id, cancellationToken);
+        if (found is not { Gate.Stage: MoveStage.Copying, Record: null })
         {
             return found;
         }
 
         try
         {
-            await CopyAsync(id, type, found, MigrationMessageKind.Copy, cancellationToken);
+            await CopyAsync(id, type, found, MoveMessageKind.Copy, cancellationToken);
         }
         catch (OutcomeUnknownException exception)
         {
@@ -40,87 +40,77 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
             throw new RaftUnavailableException($"State {id} could not be copied: {exception.Message}", exception);
         }
 
-        return await migration.Groups.ReadAsync(id, cancellationToken);
+        return await move.Groups.ReadAsync(id, cancellationToken);
     }
 
     /// <summary>Copies a state of the listing, unless its group has it.</summary>
-    public async Task<MigrationOutcome> CopyListedAsync(
-        RaftStateId id,
-        StateClass type,
-        CancellationToken cancellationToken
-    )
+    public async Task<MoveOutcome> CopyListedAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {
-        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        var found = await move.Groups.ReadAsync(id, cancellationToken);
         if (found.Record is not { } record)
         {
-            return await CopyAsync(id, type, found, MigrationMessageKind.CopyListed, cancellationToken);
+            return await CopyAsync(id, type, found, MoveMessageKind.CopyListed, cancellationToken);
         }
 
         await CountAsListedAsync(found, cancellationToken);
-        return (record.Exists ? MigrationOutcome.Present(record.StateBytes) : MigrationOutcome.Absent) with
-        {
-            HadRecord = true,
-        };
+        return (record.Exists ? MoveOutcome.Present(record.StateBytes) : MoveOutcome.Absent) with { HadRecord = true };
     }
 
     /// <summary>
     /// The same, behind a gate that all groups have got. If this silo's replica has that gate and lacks the state, the
     /// leader is not asked: a record may arrive after any read, and the group then ignores the copy.
     /// </summary>
-    public async Task<MigrationOutcome> CopyBehindAsync(
-        MigrationGate gate,
+    public async Task<MoveOutcome> CopyBehindAsync(
+        MoveGate gate,
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     ) =>
-        await migration.Groups.PeekAsync(id, cancellationToken) is { Record: null } found && found.Gate == gate
-            ? await CopyAsync(id, type, found, MigrationMessageKind.CopyListed, cancellationToken)
+        await move.Groups.PeekAsync(id, cancellationToken) is { Record: null } found && found.Gate == gate
+            ? await CopyAsync(id, type, found, MoveMessageKind.CopyListed, cancellationToken)
             : await CopyListedAsync(id, type, cancellationToken);
 
     /// <summary>Reads a state of the other storage, and checks that Raft could store all of it.</summary>
-    public async Task<MigrationOutcome> RehearseAsync(
+    public async Task<MoveOutcome> RehearseAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     ) =>
-        await type.ReadAsync(migration.Other, id, cancellationToken) is { Exists: true } source
-            ? MigrationOutcome.Present(
+        await type.ReadAsync(move.Other, id, cancellationToken) is { Exists: true } source
+            ? MoveOutcome.Present(
                 Serialize(
                     id,
                     type,
-                    (await migration.Serializers.ChooseAsync(cancellationToken)).For(type.Type),
+                    (await move.Serializers.ChooseAsync(cancellationToken)).For(type.Type),
                     source
                 ).Length
             )
-            : MigrationOutcome.Absent;
+            : MoveOutcome.Absent;
 
     /// <summary>Reads a state of Raft as its class.</summary>
-    public async Task<(object? State, MigrationOutcome Visit)> ReadOwnAsync(
+    public async Task<(object? State, MoveOutcome Visit)> ReadOwnAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     )
     {
-        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        var found = await move.Groups.ReadAsync(id, cancellationToken);
         var visit = found.Record is { Exists: true } record
-            ? MigrationOutcome.Present(record.StateBytes)
-            : MigrationOutcome.Absent;
+            ? MoveOutcome.Present(record.StateBytes)
+            : MoveOutcome.Absent;
         return (await DeserializeAsync(type, found, cancellationToken), visit);
     }
 
     /// <summary>Checks that Raft has a record of a listed state, on the way out or after a move in.</summary>
-    public Task<MigrationOutcome> RequireKnownAsync(
-        RaftStateId id,
-        StateClass type,
-        CancellationToken cancellationToken
-    ) => SettleUnknownAsync(id, type, clears: false, cancellationToken);
+    public Task<MoveOutcome> RequireKnownAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
+        SettleUnknownAsync(id, type, clears: false, cancellationToken);
 
     /// <summary>
     /// The same, but can clear the state in the other storage instead, and then counts it. That is allowed only on the
     /// way back to a storage, which may have states that Raft has cleared and forgotten. A storage that has never been
     /// part of a move may rather have the only copy, and the wrong direction be declared.
     /// </summary>
-    public async Task<MigrationOutcome> SettleUnknownAsync(
+    public async Task<MoveOutcome> SettleUnknownAsync(
         RaftStateId id,
         StateClass type,
         bool clears,
@@ -129,18 +119,18 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
     {
         // The gate is read after the row, so it shows that the other storage has not served since.
         if (
-            await type.ReadAsync(migration.Other, id, cancellationToken) is not { Exists: true } row
-            || await migration.Groups.ReadAsync(id, cancellationToken) is not { Record: null } found
+            await type.ReadAsync(move.Other, id, cancellationToken) is not { Exists: true } row
+            || await move.Groups.ReadAsync(id, cancellationToken) is not { Record: null } found
         )
         {
-            return MigrationOutcome.Uncounted;
+            return MoveOutcome.Uncounted;
         }
 
         var isWayBack = await IsWayBackAsync(cancellationToken);
-        if (!clears || !isWayBack || found.Gate.Stage is not (MigrationStage.Open or MigrationStage.Mirroring))
+        if (!clears || !isWayBack || found.Gate.Stage is not (MoveStage.Open or MoveStage.Mirroring))
         {
             throw new RaftException(
-                $"Only '{migration.Other.Name}' has this state. It was never copied into Raft, or was cleared there. "
+                $"Only '{move.Other.Name}' has this state. It was never copied into Raft, or was cleared there. "
                     + (
                         isWayBack
                             ? "If it was cleared, 'orleans-raft move repair --force' clears all such states there too. "
@@ -150,34 +140,30 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
             );
         }
 
-        if (await type.TryReplaceAsync(migration.Other, id, row, (row.State, false), cancellationToken) is null)
+        if (await type.TryReplaceAsync(move.Other, id, row, (row.State, false), cancellationToken) is null)
         {
-            throw new RaftUnavailableException($"It has changed in '{migration.Other.Name}' meanwhile. Try again.");
+            throw new RaftUnavailableException($"It has changed in '{move.Other.Name}' meanwhile. Try again.");
         }
 
-        LogCleared(migration.Logger, migration.Provider, id, migration.Other.Name);
-        return MigrationOutcome.Present(0);
+        LogCleared(move.Logger, move.Provider, id, move.Other.Name);
+        return MoveOutcome.Present(0);
     }
 
     /// <summary>
     /// Writes a pending state to the other storage. It stays pending if either storage changes meanwhile.
     /// </summary>
-    public async Task<MigrationOutcome> MirrorAsync(
-        RaftStateId id,
-        StateClass type,
-        CancellationToken cancellationToken
-    )
+    public async Task<MoveOutcome> MirrorAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {
         // The ETag is read first, so a write with it fails once any later version has been mirrored.
-        var target = await type.ReadAsync(migration.Other, id, cancellationToken);
-        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        var target = await type.ReadAsync(move.Other, id, cancellationToken);
+        var found = await move.Groups.ReadAsync(id, cancellationToken);
         if (found is not { IsPending: true, Record: { } record })
         {
-            return MigrationOutcome.Uncounted;
+            return MoveOutcome.Uncounted;
         }
 
         // The listing may miss a state that is cleared before the copy has ended, and is correct nevertheless.
-        if (!record.Exists && migration.State.Copied is null)
+        if (!record.Exists && move.State.Copied is null)
         {
             await CountAsListedAsync(found, cancellationToken);
         }
@@ -192,16 +178,13 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         {
             PendingVersion = new(ExpectedVersionKind.Reserved, (ulong)Platform.Current.Random.NextInt64()),
         };
-        if (
-            found.Gate.IsWatched
-            && !await migration.Groups.TryMarkAsync(found, reserved.PendingVersion, cancellationToken)
-        )
+        if (found.Gate.IsWatched && !await move.Groups.TryMarkAsync(found, reserved.PendingVersion, cancellationToken))
         {
-            return MigrationOutcome.Pending;
+            return MoveOutcome.Pending;
         }
 
         if (
-            await migration.Inserts.AdmitAsync(id, type, (target, found), cancellationToken) is not { } inserts
+            await move.Inserts.AdmitAsync(id, type, (target, found), cancellationToken) is not { } inserts
             || await TryWriteAsync(id, type, (target, inserts), (state, record.Exists), cancellationToken)
                 is not { } written
         )
@@ -209,62 +192,58 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
             // A conflict may come from another writer, which the next round then notices.
             await (
                 found.Gate.IsWatched
-                    ? migration.Groups.TryMarkAsync(reserved, found.PendingVersion, cancellationToken)
+                    ? move.Groups.TryMarkAsync(reserved, found.PendingVersion, cancellationToken)
                     : Task.CompletedTask
             );
-            return MigrationOutcome.Pending;
+            return MoveOutcome.Pending;
         }
 
-        migration.Monitor.OnMirrored();
+        move.Monitor.OnMirrored();
 
         // A storage from which the states came stores what it always has, and the way back must not depend on more.
-        var copy = migration.State.IsOutward ? await type.ReadAsync(migration.Other, id, cancellationToken) : null;
+        var copy = move.State.IsOutward ? await type.ReadAsync(move.Other, id, cancellationToken) : null;
         if (copy is not null && await FindDifferenceAsync(id, type, found, copy, cancellationToken) is { } difference)
         {
             return copy.Exists && copy.ETag != written.ETag
-                ? MigrationOutcome.Pending
+                ? MoveOutcome.Pending
                 : throw new RaftException(
                     $"It was written and read back, and {difference}. Make that storage's serializer store "
                         + "it, or add it to "
-                        + $"RaftGrainStorageOptions.{nameof(IMigrationOptions.TransientMembers)}."
+                        + $"RaftGrainStorageOptions.{nameof(IMoveOptions.TransientMembers)}."
                 );
         }
 
-        var version = new MirroredVersion(record.Version, record.Operation, MigrationETags.HashOf(written.ETag))
+        var version = new MirroredVersion(record.Version, record.Operation, MoveETags.HashOf(written.ETag))
         {
             Inserts = inserts,
         };
         byte[] pendingVersions = found.Gate.IsWatched
             ? [.. reserved.PendingVersion.Encode(), .. ExpectedVersion.Of(written).Encode()]
             : [];
-        var kind = found.Gate.IsWatched ? MigrationMessageKind.MirroredReservation : MigrationMessageKind.Mirrored;
+        var kind = found.Gate.IsWatched ? MoveMessageKind.MirroredReservation : MoveMessageKind.Mirrored;
         await SendAsync(
             kind,
             found,
             [.. pendingVersions, .. version.Encode(), .. found.Location.Key],
             cancellationToken
         );
-        return MigrationOutcome.Present(record.StateBytes);
+        return MoveOutcome.Present(record.StateBytes);
     }
 
     /// <summary>Compares a state that Raft has a record of.</summary>
     /// <exception cref="RaftException">The storages differ in a way that no pending change explains.</exception>
-    public async Task<MigrationOutcome> CompareAsync(
-        RaftStateId id,
-        StateClass type,
-        CancellationToken cancellationToken
-    ) =>
+    public async Task<MoveOutcome> CompareAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
         await ExamineAsync(id, type, cancellationToken) switch
         {
             (_, { } difference) => throw Disagreement(difference),
             ({ IsPending: false, Record: { } record }, _) => record.Exists
-                ? MigrationOutcome.Present(record.StateBytes)
-                : MigrationOutcome.Absent,
-            _ => MigrationOutcome.Pending,
+                ? MoveOutcome.Present(record.StateBytes)
+                : MoveOutcome.Absent,
+            _ => MoveOutcome.Pending,
         };
 
     /// <summary>Lets the mirror write a state that differs, or fails with the objection. Counts only those.</summary>
-    public async Task<MigrationOutcome> RepairAsync(
+    public async Task<MoveOutcome> RepairAsync(
         RaftStateId id,
         StateClass type,
         string? objection,
@@ -273,21 +252,21 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
     {
         if (await ExamineAsync(id, type, cancellationToken) is not ({ Record: { } record } found, not null))
         {
-            return MigrationOutcome.Uncounted;
+            return MoveOutcome.Uncounted;
         }
 
         await (
             objection is null
-                ? migration.Groups.OverwriteAsync(found, cancellationToken)
+                ? move.Groups.OverwriteAsync(found, cancellationToken)
                 : throw new RaftException(objection)
         );
-        return MigrationOutcome.Present(record.StateBytes);
+        return MoveOutcome.Present(record.StateBytes);
     }
 
     /// <summary>
     /// Stores the other storage's version of a state, as a grain's write would. Counts it if it was stored.
     /// </summary>
-    public async Task<MigrationOutcome> FetchAsync(
+    public async Task<MoveOutcome> FetchAsync(
         RaftStateId id,
         StateClass type,
         bool overwrites,
@@ -295,24 +274,24 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         CancellationToken cancellationToken
     )
     {
-        var found = await migration.Groups.ReadAsync(id, cancellationToken);
-        if (found is { Gate.Stage: MigrationStage.Copying, Record: null })
+        var found = await move.Groups.ReadAsync(id, cancellationToken);
+        if (found is { Gate.Stage: MoveStage.Copying, Record: null })
         {
-            return await CopyAsync(id, type, found, MigrationMessageKind.CopyListed, cancellationToken);
+            return await CopyAsync(id, type, found, MoveMessageKind.CopyListed, cancellationToken);
         }
 
         if (found.Record is not null && !overwrites)
         {
-            return MigrationOutcome.Uncounted;
+            return MoveOutcome.Uncounted;
         }
 
-        var source = await type.ReadAsync(migration.Other, id, cancellationToken);
+        var source = await type.ReadAsync(move.Other, id, cancellationToken);
         if (!source.Exists && !(clears && found.Record is { Exists: true }))
         {
-            return MigrationOutcome.Uncounted;
+            return MoveOutcome.Uncounted;
         }
 
-        var writer = (await migration.Serializers.ChooseAsync(cancellationToken)).For(type.Type);
+        var writer = (await move.Serializers.ChooseAsync(cancellationToken)).For(type.Type);
         var expected = found.Record is { } record
             ? WritePrecondition.Exactly(record.Version)
             : WritePrecondition.Absent;
@@ -321,12 +300,8 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
             ? GrainCommand.Write(found.Location, operation, expected, Serialize(id, type, writer, source))
             : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, expected);
         var answer = overwrites
-            ? await migration.Router.ProposeAsync(found.Location, migration.Router.Pack(command), cancellationToken)
-            : await migration.Router.ProposeAsync(
-                found.Location,
-                migration.Router.Pack(command).Encode(),
-                cancellationToken
-            );
+            ? await move.Router.ProposeAsync(found.Location, move.Router.Pack(command), cancellationToken)
+            : await move.Router.ProposeAsync(found.Location, move.Router.Pack(command).Encode(), cancellationToken);
         if (answer.Result is GrainResult.Fenced)
         {
             throw new RaftException(
@@ -340,21 +315,21 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         }
 
         // The row is now known, so the mirror may replace it.
-        var now = await migration.Groups.ReadAsync(id, cancellationToken);
+        var now = await move.Groups.ReadAsync(id, cancellationToken);
         if (!now.PendingVersion.Admits(source))
         {
-            await migration.Groups.TryMarkAsync(now, ExpectedVersion.Of(source), cancellationToken);
+            await move.Groups.TryMarkAsync(now, ExpectedVersion.Of(source), cancellationToken);
         }
 
-        return MigrationOutcome.Present(command.Payload.Length);
+        return MoveOutcome.Present(command.Payload.Length);
     }
 
-    public async Task CountAsListedAsync(MigratedRecord found, CancellationToken cancellationToken)
+    public async Task CountAsListedAsync(MovedRecord found, CancellationToken cancellationToken)
     {
         if (found.IsUnlisted)
         {
             var command = new GrainCommand(GrainCommandKind.Clear, found.Location, default, WritePrecondition.Absent);
-            await SendAsync(MigrationMessageKind.CopyListed, found, command.Encode(), cancellationToken);
+            await SendAsync(MoveMessageKind.CopyListed, found, command.Encode(), cancellationToken);
         }
     }
 
@@ -370,12 +345,12 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
     // A move begins with an epoch above those of the provider's last move, and of the marker that it finds. One that
     // has kept copies may have been resumed, and the other storage then has the only copy of each state created there.
     private async Task<bool> IsWayBackAsync(CancellationToken cancellationToken) =>
-        migration.Declared.IsOutward
-        && migration.State switch
+        move.Declared.IsOutward
+        && move.State switch
         {
             { Phase: RaftMovePhase.Moving } now => now is { IsOutward: true, KeepsCopies: false }
-                && now.FirstEpoch > MigrationState.InRaft.GateEpoch + 1,
-            var now => now.Epoch > 0 || (await migration.Other.ReadMarkerAsync(cancellationToken)).Turn > 0,
+                && now.FirstEpoch > MoveState.InRaft.GateEpoch + 1,
+            var now => now.Epoch > 0 || (await move.Other.ReadMarkerAsync(cancellationToken)).Turn > 0,
         };
 
     private async Task<NonRaftState?> TryWriteAsync(
@@ -392,32 +367,24 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
             var stored =
                 next.Exists || target.Row.HasETag
                     ? target.Row
-                    : await type.TryReplaceAsync(
-                        migration.Other,
-                        id,
-                        target.Row,
-                        (next.State, true),
-                        cancellationToken
-                    );
-            return stored is null
-                ? null
-                : await type.TryReplaceAsync(migration.Other, id, stored, next, cancellationToken);
+                    : await type.TryReplaceAsync(move.Other, id, target.Row, (next.State, true), cancellationToken);
+            return stored is null ? null : await type.TryReplaceAsync(move.Other, id, stored, next, cancellationToken);
         }
         catch (RaftUnavailableException exception) when (!target.Row.HasETag)
         {
-            migration.Inserts.OnFailed(id, target.Inserts, exception.Message);
+            move.Inserts.OnFailed(id, target.Inserts, exception.Message);
             throw;
         }
     }
 
     // A difference counts only if the mirror cannot have written between the two readings of the group.
-    private async Task<(MigratedRecord Found, string? Difference)> ExamineAsync(
+    private async Task<(MovedRecord Found, string? Difference)> ExamineAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     )
     {
-        var found = await migration.Groups.ReadAsync(id, cancellationToken);
+        var found = await move.Groups.ReadAsync(id, cancellationToken);
         if (
             found.Record is null
             || found.PendingVersion.Kind is ExpectedVersionKind.Any or ExpectedVersionKind.Reserved
@@ -427,8 +394,8 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         }
 
         // On the way out, two states that share a row may have equal values for now.
-        var other = await type.ReadAsync(migration.Other, id, cancellationToken);
-        var checksETag = found.IsPending || found.Gate is { IsWatched: true, Stage: MigrationStage.Mirroring };
+        var other = await type.ReadAsync(move.Other, id, cancellationToken);
+        var checksETag = found.IsPending || found.Gate is { IsWatched: true, Stage: MoveStage.Mirroring };
         var difference = found.IsPending ? null : await FindDifferenceAsync(id, type, found, other, cancellationToken);
         difference ??= checksETag && !found.Expected.Admits(other) ? ForeignRow : null;
         if (difference is null)
@@ -436,7 +403,7 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
             return (found, null);
         }
 
-        var now = await migration.Groups.ReadAsync(id, cancellationToken);
+        var now = await move.Groups.ReadAsync(id, cancellationToken);
         return (
             now,
             (now.Gate, now.Expected, now.Mirrored) == (found.Gate, found.Expected, found.Mirrored) ? difference : null
@@ -444,23 +411,23 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
     }
 
     // The gate was read before the other storage, so no silo can have had a write acknowledged there since.
-    private async Task<MigrationOutcome> CopyAsync(
+    private async Task<MoveOutcome> CopyAsync(
         RaftStateId id,
         StateClass type,
-        MigratedRecord found,
-        MigrationMessageKind kind,
+        MovedRecord found,
+        MoveMessageKind kind,
         CancellationToken cancellationToken
     )
     {
-        await migration.Other.RequireOfMigrationAsync(found.Gate.FirstEpoch, cancellationToken);
-        var source = await type.ReadAsync(migration.Other, id, cancellationToken);
-        if (source is { Exists: false, HasETag: false } && kind is MigrationMessageKind.CopyListed)
+        await move.Other.RequireOfMoveAsync(found.Gate.FirstEpoch, cancellationToken);
+        var source = await type.ReadAsync(move.Other, id, cancellationToken);
+        if (source is { Exists: false, HasETag: false } && kind is MoveMessageKind.CopyListed)
         {
-            return MigrationOutcome.Absent;
+            return MoveOutcome.Absent;
         }
 
-        var writer = (await migration.Serializers.ChooseAsync(cancellationToken)).For(type.Type);
-        var operation = MigrationETags.CopyOf(source.ETag, writer.SerializerId);
+        var writer = (await move.Serializers.ChooseAsync(cancellationToken)).For(type.Type);
+        var operation = MoveETags.CopyOf(source.ETag, writer.SerializerId);
         var command = source.Exists
             ? GrainCommand.Write(
                 found.Location,
@@ -469,18 +436,14 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
                 Serialize(id, type, writer, source)
             )
             : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, WritePrecondition.Absent);
-        var answer = await SendAsync(kind, found, migration.Router.Pack(command).Encode(), cancellationToken);
-        return answer.Result is GrainResult.Moved ? MigrationOutcome.Pending
-            : source.Exists ? MigrationOutcome.Present(command.Payload.Length)
-            : MigrationOutcome.Absent;
+        var answer = await SendAsync(kind, found, move.Router.Pack(command).Encode(), cancellationToken);
+        return answer.Result is GrainResult.Moved ? MoveOutcome.Pending
+            : source.Exists ? MoveOutcome.Present(command.Payload.Length)
+            : MoveOutcome.Absent;
     }
 
-    private Task<MigrationAnswer> SendAsync(
-        MigrationMessageKind kind,
-        MigratedRecord found,
-        byte[] body,
-        CancellationToken token
-    ) => migration.Groups.SendAsync(new(kind, found.Location.Slot, found.Gate, body), token);
+    private Task<MoveAnswer> SendAsync(MoveMessageKind kind, MovedRecord found, byte[] body, CancellationToken token) =>
+        move.Groups.SendAsync(new(kind, found.Location.Slot, found.Gate, body), token);
 
     private ReadOnlyMemory<byte> Serialize(
         RaftStateId id,
@@ -488,15 +451,15 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         StateSerializer writer,
         NonRaftState source
     ) =>
-        type.Serialize(migration.Foreign, writer, id, source.State) is var payload
-        && payload.Length <= migration.Options.MaxStateSize
+        type.Serialize(move.Foreign, writer, id, source.State) is var payload
+        && payload.Length <= move.Options.MaxStateSize
             ? payload
             : throw new RaftException(
-                $"State {id} is {payload.Length} bytes, and '{migration.Provider}' takes up to {migration.Options.MaxStateSize}. "
-                    + $"Raise RaftGrainStorageOptions.{nameof(IMigrationOptions.MaxStateSize)}."
+                $"State {id} is {payload.Length} bytes, and '{move.Provider}' takes up to {move.Options.MaxStateSize}. "
+                    + $"Raise RaftGrainStorageOptions.{nameof(IMoveOptions.MaxStateSize)}."
             );
 
-    private async Task<object?> DeserializeAsync(StateClass type, MigratedRecord found, CancellationToken token) =>
+    private async Task<object?> DeserializeAsync(StateClass type, MovedRecord found, CancellationToken token) =>
         found is { Record: { Exists: true } record, Location: var at }
         && await _records.ToRecordAsync(at.Group.Id, new(at.Key, record), RaftReadOptions.Linearizable, token)
             is { } state
@@ -508,16 +471,14 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
     private async Task<string?> FindDifferenceAsync(
         RaftStateId id,
         StateClass type,
-        MigratedRecord found,
+        MovedRecord found,
         NonRaftState other,
         CancellationToken cancellationToken
     )
     {
         if (found.Record is { Exists: true } != other.Exists)
         {
-            return other.Exists
-                ? $"only '{migration.Other.Name}' has the state"
-                : $"'{migration.Other.Name}' lacks the state";
+            return other.Exists ? $"only '{move.Other.Name}' has the state" : $"'{move.Other.Name}' lacks the state";
         }
 
         var own = await DeserializeAsync(type, found, cancellationToken);
@@ -525,12 +486,12 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         // A storage from which the states came need not keep members that it has never stored.
         if (
             other.Exists
-            && found.Gate.Stage is MigrationStage.Copying
+            && found.Gate.Stage is MoveStage.Copying
             && found.Mirrored?.Version == found.Record?.Version
             && found.Expected.Admits(other)
         )
         {
-            own = migration.Other.Serializer is { } serializer ? type.PassThrough(serializer, own) : other.State;
+            own = move.Other.Serializer is { } serializer ? type.PassThrough(serializer, own) : other.State;
         }
 
         var changed = other.Exists ? Compare(own) : [];
@@ -538,20 +499,20 @@ internal sealed partial class StateTransfer(ProviderMigration migration, IActiva
         // Two readings of one row differ if the class initializes a member that the row lacks, as with a new Guid.
         if (
             changed.Length > 0
-            && found is { Gate.Stage: MigrationStage.Copying, Record: { } copy }
-            && MigrationETags.IsCopy(copy.Operation)
+            && found is { Gate.Stage: MoveStage.Copying, Record: { } copy }
+            && MoveETags.IsCopy(copy.Operation)
         )
         {
-            var again = await type.ReadAsync(migration.Other, id, cancellationToken);
+            var again = await type.ReadAsync(move.Other, id, cancellationToken);
             if (again.ETag == other.ETag && found.Expected.Admits(other))
             {
                 changed = [.. changed.Except(Compare(again.State))];
             }
         }
 
-        return changed is [] ? null : $"'{migration.Other.Name}' has another value of {string.Join(", ", changed)}";
+        return changed is [] ? null : $"'{move.Other.Name}' has another value of {string.Join(", ", changed)}";
 
         string[] Compare(object? state) =>
-            [.. StateComparison.FindChanged(state, other.State, migration.Options.TransientMembers).Keys];
+            [.. StateComparison.FindChanged(state, other.State, move.Options.TransientMembers).Keys];
     }
 }

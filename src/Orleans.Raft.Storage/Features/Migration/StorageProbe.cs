@@ -7,7 +7,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// Finds out for one command what the other storage does with keys and sizes, which its interface does not tell. It writes
 /// rows under the marker's name, reads them under the same or a similar id, and clears them.
 /// </summary>
-internal sealed class StorageProbe(ProviderMigration migration, string user = "command")
+internal sealed class StorageProbe(ProviderMove move, string user = "command")
 {
     private const int MaxAttempts = 3;
 
@@ -25,7 +25,7 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
 
         async Task<KeyCollisionKinds> FindAsync()
         {
-            var id = migration.Other.RowOf($"0ab+a_{user}");
+            var id = move.Other.RowOf($"0ab+a_{user}");
             var type = StateClass.Of<MoveMarker>();
             var stored = await StoreAsync(id, type, new MoveMarker(), cancellationToken);
             var folding = new KeyCollisionKinds(
@@ -35,11 +35,11 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
                         GrainId = GrainId.Create($"{NonRaftStorage.MarkerName}2", $"{id.GrainId.Key}"),
                     }
                 ),
-                await ExistsAsync(migration.Other.RowOf($"AB+a_{user}")),
+                await ExistsAsync(move.Other.RowOf($"AB+a_{user}")),
                 // A storage that rejects the character does not replace it. In an outage, the clear fails too.
-                await TryFindAsync(migration.Other.RowOf($"0ab+a/{user}"), cancellationToken) is true
+                await TryFindAsync(move.Other.RowOf($"0ab+a/{user}"), cancellationToken) is true
             );
-            var ignoresCase = await ExistsAsync(migration.Other.RowOf($"0ab+a_{user.ToUpperInvariant()}"));
+            var ignoresCase = await ExistsAsync(move.Other.RowOf($"0ab+a_{user.ToUpperInvariant()}"));
             var replaces =
                 !folding.ReplacesSigns
                 && await TryAsync(() => SharesRowAsync($"slash\\{user}", $"slash/{user}"), cancellationToken) is true;
@@ -50,28 +50,28 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
 
         async Task<bool> SharesRowAsync(string written, string read)
         {
-            var id = migration.Other.RowOf(written);
+            var id = move.Other.RowOf(written);
             var type = StateClass.Of<MoveMarker>();
             var stored = await StoreAsync(id, type, new MoveMarker(), cancellationToken);
-            var shares = await TryFindAsync(migration.Other.RowOf(read), cancellationToken) is true;
+            var shares = await TryFindAsync(move.Other.RowOf(read), cancellationToken) is true;
             await ClearAsync(id, type, stored, cancellationToken);
             return shares;
         }
 
         async Task<bool> ExistsAsync(RaftStateId id) =>
-            (await migration.Other.ReadAsync<MoveMarker>(id, cancellationToken)).RecordExists;
+            (await move.Other.ReadAsync<MoveMarker>(id, cancellationToken)).RecordExists;
     }
 
     /// <summary>Whether the storage answers at all.</summary>
     public async Task<bool> AnswersAsync(CancellationToken cancellationToken) =>
-        await TryFindAsync(migration.Other.RowOf(user), cancellationToken) is not null;
+        await TryFindAsync(move.Other.RowOf(user), cancellationToken) is not null;
 
     /// <summary>Whether a listed state exists under a key that may be wrong, and lead to its row anyway.</summary>
     public async Task<bool> IsGuessAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken) =>
-        migration.Classes.IsBlurred(id, KeyCollisionKinds.All)
-        && !migration.Declared.KeyRules.ContainsKey(id.GrainId.Type)
-        && migration.Classes.IsBlurred(id, await FindFoldingAsync(cancellationToken))
-        && (await type.ReadAsync(migration.Other, id, cancellationToken)).Exists;
+        move.Classes.IsBlurred(id, KeyCollisionKinds.All)
+        && !move.Declared.KeyRules.ContainsKey(id.GrainId.Type)
+        && move.Classes.IsBlurred(id, await FindFoldingAsync(cancellationToken))
+        && (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
 
     /// <summary>Requires that a listed key is not a guess.</summary>
     public async Task RequireExactKeyAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
@@ -84,7 +84,7 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
 
     public RaftException Inexact(RaftStateId id) =>
         new(
-            $"'{migration.Other.Name}' does not store such keys exactly. The grain's own key may differ in case, leading zeros, "
+            $"'{move.Other.Name}' does not store such keys exactly. The grain's own key may differ in case, leading zeros, "
                 + "a leading 0+ or the characters / \\ # ?, and the grain would then start empty. Say how its key follows "
                 + $"from the listed one, with {nameof(RaftMove.WithKeys)}(\"{id.GrainId.Type}\", key => …)."
         );
@@ -107,10 +107,10 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
 
     /// <summary>What is wrong with such a state, as the rest of a sentence, and the remedy.</summary>
     public string SharedRow(RaftStateId id) =>
-        $"would share its row in '{migration.Other.Name}' with a state of the same name, whose grain has another type or a "
+        $"would share its row in '{move.Other.Name}' with a state of the same name, whose grain has another type or a "
         + "similar key. "
         + (
-            migration.Declared.IsOutward
+            move.Declared.IsOutward
                 ? "Wrap that storage in one that adds the grain's id to each state's name."
                 : $"Give the row one owner with {nameof(RaftMove.WithOwners)}(\"{id.GrainId.Type}\", "
                     + $"\"{id.StateName}\", grain => …)."
@@ -120,13 +120,13 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
     public async Task RequireRoomAsync(StateClass type, object state, CancellationToken cancellationToken)
     {
         // A row that an interrupted command has left can be read only as its class.
-        var id = migration.Other.RowOf($"size-{MigrationETags.HashOf($"{type}")}");
+        var id = move.Other.RowOf($"size-{MoveETags.HashOf($"{type}")}");
         await ClearAsync(id, type, await StoreAsync(id, type, state, cancellationToken), cancellationToken);
     }
 
     private Task<bool?> TryFindAsync(RaftStateId id, CancellationToken cancellationToken) =>
         TryAsync(
-            async () => (await migration.Other.ReadAsync<MoveMarker>(id, cancellationToken)).RecordExists,
+            async () => (await move.Other.ReadAsync<MoveMarker>(id, cancellationToken)).RecordExists,
             cancellationToken
         );
 
@@ -147,7 +147,7 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
                 }
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(250), migration.Time, cancellationToken);
+            await Task.Delay(TimeSpan.FromMilliseconds(250), move.Time, cancellationToken);
         }
     }
 
@@ -158,10 +158,10 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
         CancellationToken cancellationToken
     )
     {
-        var found = await type.ReadAsync(migration.Other, id, cancellationToken);
+        var found = await type.ReadAsync(move.Other, id, cancellationToken);
         return
-            await type.TryReplaceAsync(migration.Other, id, found, (state, true), cancellationToken) is not null
-            && await type.ReadAsync(migration.Other, id, cancellationToken) is { Exists: true } stored
+            await type.TryReplaceAsync(move.Other, id, found, (state, true), cancellationToken) is not null
+            && await type.ReadAsync(move.Other, id, cancellationToken) is { Exists: true } stored
             ? stored
             : throw Unstable();
     }
@@ -173,12 +173,12 @@ internal sealed class StorageProbe(ProviderMigration migration, string user = "c
         NonRaftState stored,
         CancellationToken cancellationToken
     ) =>
-        _ = await type.TryReplaceAsync(migration.Other, id, stored, (stored.State, false), cancellationToken)
+        _ = await type.TryReplaceAsync(move.Other, id, stored, (stored.State, false), cancellationToken)
             ?? throw Unstable();
 
     private RaftException Unstable() =>
         new(
-            $"The grain storage '{migration.Other.Name}' does not return a row as it was written. Run one command at a time. A "
+            $"The grain storage '{move.Other.Name}' does not return a row as it was written. Run one command at a time. A "
                 + "move needs a provider that reads consistently, sets RecordExists and checks ETags."
         );
 }

@@ -45,7 +45,7 @@ internal sealed partial class Participant<T>
 
         // A manager of Orleans or of release 0.7.0 stores no mark. Then only a write keeps other activations from
         // changing what the transaction has read.
-        var isValid = own is not null && await RoundAsync(RoundKind.Write);
+        var isValid = own is not null && await TripAsync(TripKind.Write);
         peers.Vote(manager, id, at, isValid ? null : new Refusal(TransactionalStatus.BrokenLock));
     }
 
@@ -124,7 +124,7 @@ internal sealed partial class Participant<T>
         {
             // Without its lock, it cannot commit here. After a write, it cannot commit in another activation either.
             _lock.Release(id);
-            if (await RoundAsync(RoundKind.Write))
+            if (await TripAsync(TripKind.Write))
             {
                 peers.Cancel(asking, id, at, TransactionalStatus.PresumedAbort);
             }
@@ -135,7 +135,7 @@ internal sealed partial class Participant<T>
     public async Task ConfirmAsync(Guid id)
     {
         await LoadedAsync();
-        var mayWait = !_busy.HasPassed && (IsDeferred || (!_isDirty && _nextRound is null));
+        var mayWait = !_busy.HasPassed && (IsDeferred || (!_isDirty && _nextTrip is null));
         if (Find(id) is { } own)
         {
             // It has got this state's vote, so those before it have committed too, or are leftovers without events.
@@ -146,8 +146,8 @@ internal sealed partial class Participant<T>
         }
 
         // Also if it is unknown: another activation may have prepared it.
-        var kind = mayWait && _isDirty && _confirmedEvents is [] ? RoundKind.Deferred : RoundKind.Check;
-        if (!await RoundAsync(kind))
+        var kind = mayWait && _isDirty && _confirmedEvents is [] ? TripKind.Deferred : TripKind.Check;
+        if (!await TripAsync(kind))
         {
             throw new RaftUnavailableException($"The state {record.Id} has not stored a commit. {Obstacle}");
         }

@@ -17,7 +17,7 @@ internal sealed partial class Participant<T>
 {
     /// <inheritdoc/>
     public async Task<TransactionalStatus> CommitReadOnlyAsync(Guid id, AccessCounter accesses, DateTime at) =>
-        TryUnlock(id, accesses, at) is not null && await RoundAsync(RoundKind.Read)
+        TryUnlock(id, accesses, at) is not null && await TripAsync(TripKind.Read)
             ? TransactionalStatus.Ok
             : TransactionalStatus.BrokenLock;
 
@@ -26,7 +26,7 @@ internal sealed partial class Participant<T>
     {
         if ((_lock.Find(id) ?? Find(id)) is not { } own)
         {
-            // That only frees a lock, so it needs no round.
+            // That only frees a lock, so it needs no trip.
             peers.Cancel(reader, id, at, TransactionalStatus.BrokenLock);
             return;
         }
@@ -84,7 +84,7 @@ internal sealed partial class Participant<T>
     {
         own.Mark = MarkStage.Requested;
         _isDirty = true;
-        if (await RoundAsync(RoundKind.Check))
+        if (await TripAsync(TripKind.Check))
         {
             own.Mark = MarkStage.Stored;
         }

@@ -6,7 +6,7 @@ using Orleans.Transactions.Abstractions;
 
 namespace Orleans.Raft.Storage.Transactions;
 
-// The rounds. One runs at a time, and serves all that has come up since the last.
+// The trips. One runs at a time, and serves all that has come up since the last.
 internal sealed partial class Participant<T>
 {
     // They vote one after another, so more of them would only make each write larger.
@@ -51,54 +51,54 @@ internal sealed partial class Participant<T>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         _isDirty |= _collection is not null;
-        _nextRound?.RaiseTo(RoundKind.Check);
+        _nextTrip?.RaiseTo(TripKind.Check);
         Advance();
         await _waits.UntilAsync(() => !_isWorking, Tick).CompletesWithinAsync(Tick, time, cancellationToken);
         Become(ParticipantPhase.Stopped);
         _waits.End(all: true);
-        _nextRound?.Done.TrySetResult(false);
+        _nextTrip?.Done.TrySetResult(false);
     }
 
-    // A round that is under way may end after the activation.
+    // A trip that is under way may end after the activation.
     private void Become(ParticipantPhase phase) => _phase = IsStopped ? _phase : phase;
 
-    // Whether a round that begins after this call succeeds, without the record being read again before it.
-    private Task<bool> RoundAsync(RoundKind kind)
+    // Whether a trip that begins after this call succeeds, without the record being read again before it.
+    private Task<bool> TripAsync(TripKind kind)
     {
         if (!IsLoaded)
         {
             return Task.FromResult(false);
         }
 
-        var isNew = _nextRound is null;
-        var round = _nextRound ??= new(kind);
-        round.RaiseTo(kind);
+        var isNew = _nextTrip is null;
+        var trip = _nextTrip ??= new(kind);
+        trip.RaiseTo(kind);
         if (isNew && IsDeferred)
         {
-            HurryLaterAsync(round).Ignore();
+            HurryLaterAsync(trip).Ignore();
         }
 
         Advance();
-        return round.Done.Task;
+        return trip.Done.Task;
     }
 
-    private async Task HurryLaterAsync(Round round)
+    private async Task HurryLaterAsync(StorageTrip trip)
     {
         await Task.Delay(ConfirmationDelay, time);
-        if (_nextRound == round)
+        if (_nextTrip == trip)
         {
-            round.RaiseTo(RoundKind.Check);
+            trip.RaiseTo(TripKind.Check);
             Advance();
         }
     }
 
-    private bool IsDeferred => _nextRound is { Kind: RoundKind.Deferred };
+    private bool IsDeferred => _nextTrip is { Kind: TripKind.Deferred };
 
     private bool HasWork =>
         _phase switch
         {
             ParticipantPhase.Unloaded => true,
-            ParticipantPhase.Loaded => (!IsDeferred && (_isDirty || _nextRound is not null)) || NewChanges().Any(),
+            ParticipantPhase.Loaded => (!IsDeferred && (_isDirty || _nextTrip is not null)) || NewChanges().Any(),
             ParticipantPhase.Stopped => false,
         };
 
@@ -116,7 +116,7 @@ internal sealed partial class Participant<T>
         RequestContext.Clear();
         while (HasWork)
         {
-            if (!await (IsLoaded ? TryRoundAsync() : TryLoadAsync()))
+            if (!await (IsLoaded ? TryTripAsync() : TryLoadAsync()))
             {
                 Advance();
                 await Task.Delay(Retries.After(_failures++), time);
@@ -170,24 +170,24 @@ internal sealed partial class Participant<T>
         }
     }
 
-    // False if the next round should wait a little.
-    private async Task<bool> TryRoundAsync()
+    // False if the next trip should wait a little.
+    private async Task<bool> TryTripAsync()
     {
-        var round = _nextRound;
+        var trip = _nextTrip;
         List<Transaction<T>> changes = [.. NewChanges()];
         var isAlone = changes is [var only] && (_queue is [] || only == _queue[0]);
-        _nextRound = null;
+        _nextTrip = null;
         try
         {
             if (_isDirty || changes is not [])
             {
                 await WriteAsync(changes);
             }
-            else if (round is { Kind: RoundKind.Write })
+            else if (trip is { Kind: TripKind.Write })
             {
                 await record.RewriteAsync();
             }
-            else if (round is { Kind: RoundKind.Read })
+            else if (trip is { Kind: TripKind.Read })
             {
                 await record.ConfirmReadAsync();
             }
@@ -198,13 +198,13 @@ internal sealed partial class Participant<T>
 
             _failure = null;
             _failures = 0;
-            round?.Done.SetResult(true);
+            trip?.Done.SetResult(true);
             return true;
         }
         catch (Exception exception)
         {
             _failure = exception;
-            round?.Done.SetResult(false);
+            trip?.Done.SetResult(false);
             if (exception is InconsistentStateException or OutcomeUnknownException)
             {
                 Forget(exception as OutcomeUnknownException);
@@ -361,8 +361,8 @@ internal sealed partial class Participant<T>
         _commits.Clear();
         _confirmedEvents.Clear();
         _lock.Break(static _ => true);
-        _nextRound?.Done.TrySetResult(false);
-        _nextRound = null;
+        _nextTrip?.Done.TrySetResult(false);
+        _nextTrip = null;
         _early = null;
         _collection = null;
         _isDirty = false;

@@ -25,8 +25,8 @@ namespace Orleans.Raft.Storage.Transactions;
 /// </para>
 /// <para>
 /// A grain may have a second activation, and then memory proves nothing. So whatever leaves this class follows a
-/// <b>round</b>: a write, or a read that finds the record as this activation has left it. If another activation has
-/// written, the round fails, and this one forgets everything and reads the record again.
+/// <b>trip</b> to the storage: a write, or a read that finds the record as this activation has left it. If another
+/// activation has written, the trip fails, and this one forgets everything and reads the record again.
 /// </para>
 /// <para>All methods run on the grain's scheduler.</para>
 /// </remarks>
@@ -67,7 +67,7 @@ internal sealed partial class Participant<T>(
     // When a write must drop commit records that are no longer needed; null if the record has none.
     private Deadline? _collection;
 
-    // Whether the loop of the rounds runs, and whether that of the ticks does.
+    // Whether the loop of the trips runs, and whether that of the ticks does.
     private bool _isWorking;
     private bool _isWatching;
 
@@ -82,7 +82,7 @@ internal sealed partial class Participant<T>(
 
     private ParticipantPhase _phase;
     private Batching _batching;
-    private Round? _nextRound;
+    private StorageTrip? _nextTrip;
     private Exception? _failure;
     private int _failures;
 
@@ -145,7 +145,7 @@ internal sealed partial class Participant<T>(
         // It may have failed on an outdated value, which its repetition should not see again.
         if (_lock.Release(id) is not null)
         {
-            RoundAsync(RoundKind.Check).Ignore();
+            TripAsync(TripKind.Check).Ignore();
         }
     }
 
@@ -163,7 +163,7 @@ internal sealed partial class Participant<T>(
         {
             await LoadedAsync();
 
-            // Also those without a vote. The feed would not come back to a record in which one commits later.
+            // Also those without a vote. The state feed would not come back to a record in which one commits later.
             Guid[] open = [.. from one in _queue where one.MayBeStored select one.Id];
             if (!await UntilAsync(() => IsLoaded && !_queue.Exists(one => open.Contains(one.Id))))
             {
@@ -171,7 +171,7 @@ internal sealed partial class Participant<T>(
             }
 
             _isDirty |= _collection is not null;
-            if (await RoundAsync(RoundKind.Check))
+            if (await TripAsync(TripKind.Check))
             {
                 return;
             }

@@ -70,7 +70,7 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
         });
 
     /// <summary>
-    /// Gives the record a new version, without a change for the feed, and without renewing its expiry.
+    /// Gives the record a new version, without a change for the state feed, and without renewing its expiry.
     /// </summary>
     public Task RewriteAsync() =>
         _direct is null || !DoWritesShow

@@ -7,11 +7,11 @@ internal enum ParticipantPhase
     Unloaded,
 
     /// <summary>
-    /// What its last round has seen. A conflict or an unknown outcome leads back to <see cref="Unloaded"/>.
+    /// What its last trip has seen. A conflict or an unknown outcome leads back to <see cref="Unloaded"/>.
     /// </summary>
     Loaded,
 
-    /// <summary>Its activation has ended, and it begins no more rounds. Each phase leads here, and none follows.</summary>
+    /// <summary>Its activation has ended, and it begins no more trips. Each phase leads here, and none follows.</summary>
     Stopped,
 }
 
@@ -25,10 +25,10 @@ internal enum Batching
     OneByOne,
 }
 
-/// <summary>What the callers of a round need. Each kind also serves those before it.</summary>
-internal enum RoundKind
+/// <summary>What the callers of a trip need. Each kind also serves those before it.</summary>
+internal enum TripKind
 {
-    /// <summary>Only confirmations wait, so the round may wait a moment for a change to store.</summary>
+    /// <summary>Only confirmations wait, so the trip may wait a moment for a change to store.</summary>
     Deferred,
 
     /// <summary>Proof that no other activation has written.</summary>
@@ -41,13 +41,13 @@ internal enum RoundKind
     Write,
 }
 
-/// <summary>A round that has not begun yet.</summary>
-internal sealed class Round(RoundKind kind)
+/// <summary>A trip that has not begun yet.</summary>
+internal sealed class StorageTrip(TripKind kind)
 {
-    public RoundKind Kind { get; private set; } = kind;
+    public TripKind Kind { get; private set; } = kind;
 
     /// <summary>Whether it has succeeded.</summary>
     public TaskCompletionSource<bool> Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public void RaiseTo(RoundKind needed) => Kind = needed > Kind ? needed : Kind;
+    public void RaiseTo(TripKind needed) => Kind = needed > Kind ? needed : Kind;
 }

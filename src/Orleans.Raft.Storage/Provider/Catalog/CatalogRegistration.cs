@@ -51,7 +51,7 @@ internal static class CatalogRegistration
             Resolve = state => FollowedState.Resolve(state, parts.Name, parts.Silo),
             Unique = parts.Own<UniqueImports>(),
             Rewriter = new(release, router, parts.Own<PayloadGuard>(), options.MaxStateSize),
-            RequireWhole = () => MigrationHost.RequireWhole(parts.Silo, parts.Name),
+            RequireWhole = () => MoveHost.RequireWhole(parts.Silo, parts.Name),
             Expiry = ExpiryRegistration.Find(parts),
             FindErasuresAsync = (backup, token) =>
                 ErasureRegistration.FindForRestoreAsync(

@@ -78,10 +78,10 @@ public interface IRaftStorageCatalog : IRaftStateReader
     );
 
     /// <summary>
-    /// Reads the next page of a feed that begins with all states, and then has the newest version of each state that
-    /// has changed. If you apply the pages in order, your copy ends with exactly the provider's states. It returns at
-    /// once, also if nothing has changed, and any silo can continue at a cursor. For one state of a grain type, use
-    /// <see cref="IRaftStateReader.FollowAsync"/>.
+    /// Reads the next page of the state feed, which begins with all states, and then has the newest version of each
+    /// state that has changed. If you apply the pages in order, your copy ends with exactly the provider's states. It
+    /// returns at once, also if nothing has changed, and any silo can continue at a cursor. For one state of a grain
+    /// type, use <see cref="IRaftStateReader.FollowAsync"/>.
     /// </summary>
     /// <param name="cursor">That of the last page that you have applied; null to begin.</param>
     /// <param name="cancellationToken">Ends the wait.</param>

@@ -28,7 +28,7 @@ internal sealed class StateBackupFamily(
     private readonly PurgeFenceCache _approvedFences = new();
 
     /// <inheritdoc/>
-    public override string? MigrationCall => options.Move is { IsOutward: false } ? nameof(options.MoveFrom) : null;
+    public override string? MoveCall => options.Move is { IsOutward: false } ? nameof(options.MoveFrom) : null;
 
     /// <inheritdoc/>
     public override async Task<bool> IsEmptyAsync(CancellationToken cancellationToken) =>

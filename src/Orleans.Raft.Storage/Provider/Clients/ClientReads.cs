@@ -5,7 +5,7 @@ using Orleans.Raft.Storage.Indexes;
 namespace Orleans.Raft.Storage.Provider;
 
 /// <summary>
-/// Answers the queries and feeds of clients for one provider. It trusts nothing that they send: it serves only what
+/// Answers the queries and state feeds of clients for one provider. It trusts nothing that they send: it serves only what
 /// the options have opened, and builds each query anew from the silo's own declaration. The silo's readers then check
 /// page sizes, tokens and cursors, as they do for any caller.
 /// </summary>
@@ -103,7 +103,7 @@ internal sealed class ClientReads
         if (!_feeds.TryGetValue((stateName, signature), out var feed))
         {
             throw new RaftException(
-                $"Raft grain storage '{_provider}' has not opened the feed of state {signature} to clients. On all "
+                $"Raft grain storage '{_provider}' has not opened the state feed of {signature} to clients. On all "
                     + $"silos, pass the client's declaration to {nameof(RaftGrainStorageOptions)}."
                     + $"{nameof(RaftGrainStorageOptions.OpenFeedToClients)}."
             );

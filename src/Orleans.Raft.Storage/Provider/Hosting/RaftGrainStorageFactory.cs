@@ -26,8 +26,8 @@ internal static class RaftGrainStorageFactory
     {
         var parts = new ProviderParts(services, name);
         var provider = Create(parts);
-        IGrainStorage storage = MigrationHost.Find(services, name) is { } move
-            ? new MigratingGrainStorage(provider, move.Migration)
+        IGrainStorage storage = MoveHost.Find(services, name) is { } host
+            ? new MovingGrainStorage(provider, host.Move)
             : new OutboxStorage(provider, OutboxAttachments.OutboxOf(provider)!, parts.Router);
 
         // Only a silo has grains.

@@ -73,7 +73,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         ValidateEvents();
         ValidateIndexes();
         ValidateOpened();
-        ValidateMigration();
+        ValidateMove();
     }
 
     private void ValidateOpened()
@@ -98,7 +98,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         }
     }
 
-    private void ValidateMigration()
+    private void ValidateMove()
     {
         if (options.Move is not { } move)
         {

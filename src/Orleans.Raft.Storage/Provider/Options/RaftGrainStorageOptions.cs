@@ -13,7 +13,7 @@ namespace Orleans.Configuration;
 public sealed class RaftGrainStorageOptions
     : IStorageProviderSerializerOptions,
         IOutboxOptions,
-        IMigrationOptions,
+        IMoveOptions,
         IReleaseOptions
 {
     /// <summary>The groups of a new provider with a backing storage, unless <see cref="Groups"/> is set.</summary>
@@ -179,7 +179,7 @@ public sealed class RaftGrainStorageOptions
     /// <summary>The declared move; null if there is none.</summary>
     internal RaftMove? Move { get; private set; }
 
-    RaftMove? IMigrationOptions.Move => Move;
+    RaftMove? IMoveOptions.Move => Move;
 
     RaftMove? IReleaseOptions.Move => Move;
 
@@ -206,8 +206,8 @@ public sealed class RaftGrainStorageOptions
 
     /// <summary>
     /// Lets external clients follow one state of a grain type with <see cref="IRaftStateReader.FollowAsync"/>. They can
-    /// then read all such states without a call of their grains. No feed is open by default. Make the same call on all
-    /// silos.
+    /// then read all such states without a call of their grains. No state feed is open by default. Make the same call
+    /// on all silos.
     /// </summary>
     /// <typeparam name="TState">The type of the state. Orleans must be able to send it, as in a grain call.</typeparam>
     /// <param name="states">The grain and its state, named as the clients name them. If the grain has no such state in

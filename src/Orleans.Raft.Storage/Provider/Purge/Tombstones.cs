@@ -87,7 +87,7 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     {
         var constants = storedConstants.Of(rows);
         var step = Decode(PurgeStep.Parser, command);
-        var gate = MigrationGate.Decode(rows.Get([StoredTags.StateRows.MigrationGate]));
+        var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
         var pass = PassOf(rows.Get(PassKey), gate);
         if (!MayPurge(constants, gate) || !Equals(pass, step.Pass))
         {
@@ -131,7 +131,7 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     private static byte[] FindStep(IStateReader rows, GroupConstants constants, ReadOnlyMemory<byte> bytes)
     {
         var query = Decode(PurgeQuery.Parser, bytes);
-        var gate = MigrationGate.Decode(rows.Get([StoredTags.StateRows.MigrationGate]));
+        var gate = MoveGate.Decode(rows.Get([StoredTags.StateRows.MoveGate]));
         var pass = PassOf(rows.Get(PassKey), gate);
         if (!MayPurge(constants, gate) || (pass is not null && Math.Abs(query.Now - pass.CutoffTime) < query.Retention))
         {
@@ -183,11 +183,11 @@ internal sealed class Tombstones(StoredGroupConstants storedConstants, IRowLayou
     }
 
     // During a move, and among kept copies, a tombstone says that the other storage's version must not be used.
-    private static bool MayPurge(GroupConstants constants, MigrationGate gate) =>
-        !constants.Slots.IsEmpty && gate.Stage is MigrationStage.Open;
+    private static bool MayPurge(GroupConstants constants, MoveGate gate) =>
+        !constants.Slots.IsEmpty && gate.Stage is MoveStage.Open;
 
     // A move copies tombstones without purge rows, so a first pass follows it.
-    private static PurgePass? PassOf(byte[]? row, MigrationGate gate)
+    private static PurgePass? PassOf(byte[]? row, MoveGate gate)
     {
         var pass = row is null ? null : PurgePass.Parser.ParseFrom(row);
         return pass?.MoveEpoch == gate.Epoch ? pass : null;

@@ -5,6 +5,6 @@ internal static class LogCategories
 {
     public const string Expiry = "Orleans.Raft.Storage.Provider.ExpirySweeper";
     public const string Indexes = "Orleans.Raft.Storage.Provider.IndexBuilder";
-    public const string Migration = "Orleans.Raft.Storage.Provider.ProviderMove";
+    public const string Move = "Orleans.Raft.Storage.Provider.ProviderMove";
     public const string Provider = "Orleans.Raft.Storage.Provider.RaftGrainStorage";
 }

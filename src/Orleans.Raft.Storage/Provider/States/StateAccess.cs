@@ -9,7 +9,8 @@ namespace Orleans.Raft.Storage.States;
 
 /// <summary>
 /// Reaches a provider's states beside their grains, and gives the answers that the grains would give
-/// (docs/safety/data.md#beside-the-grain). Listings, exports, the feed, imports, the console and erasures all use it.
+/// (docs/safety/data.md#beside-the-grain). Listings, exports, the state feed, imports, the console and erasures all use
+/// it.
 /// </summary>
 /// <remarks>
 /// <para>

@@ -100,10 +100,8 @@ internal static class AuditRules
         var before = group.Audit?.Strikes ?? 0;
 
         // A replica that was made during a dispute is a copy of the leader, and proves nothing about the leader.
-        var witnessesBelow = IsDisputed(group) ? group.Audit!.NextReplica : group.Placement.NextReplica;
-        var majority = Array.Find(parties, party =>
-            party.Count(one => one.Id.Value < witnessesBelow) > group.Voters / 2
-        );
+        var countedBelow = IsDisputed(group) ? group.Audit!.NextReplica : group.Placement.NextReplica;
+        var majority = Array.Find(parties, party => party.Count(one => one.Id.Value < countedBelow) > group.Voters / 2);
         var outvoted = digests.Except(majority ?? digests).ToArray();
         var strikes = before + (outvoted.Any(one => !marked.Contains(one.Id)) ? 1 : 0);
 
@@ -146,7 +144,7 @@ internal static class AuditRules
                 Outcome = AuditOutcome.Disputed,
                 Detail = $"its replicas differ ({string.Join(" versus ", parties.Select(Name))}), and {obstacle}",
                 Damaged = [.. marked],
-                NextReplica = witnessesBelow,
+                NextReplica = countedBelow,
                 Strikes = before,
             };
     }

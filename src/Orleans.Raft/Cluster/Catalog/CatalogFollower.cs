@@ -13,7 +13,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="catalog">What is decided.</param>
 /// <param name="groups">The silo's groups, for which callers wait.</param>
 /// <param name="floor">Raises the level of an old cluster.</param>
-/// <param name="introduction">Introduces the silo's store.</param>
+/// <param name="registration">Registers the silo's store.</param>
 /// <param name="restored">Replaces the replicas of a restored directory.</param>
 /// <param name="highWaterMarks">Saves what the silo has seen of other silos' logs.</param>
 /// <param name="keeper">Makes and erases replicas.</param>
@@ -28,7 +28,7 @@ internal sealed partial class CatalogFollower(
     CatalogView catalog,
     GroupRegistry groups,
     LevelFloor floor,
-    StoreRegistration introduction,
+    StoreRegistration registration,
     RestoredCopyRecovery restored,
     HighWaterMarkKeeper highWaterMarks,
     ReplicaKeeper keeper,
@@ -101,16 +101,16 @@ internal sealed partial class CatalogFollower(
 
         _roundsWithoutCatalog = 0;
         AdmitRequests();
-        introduction.Check(known);
+        registration.Check(known);
         var live = await keeper.FollowAsync(known, stopping);
-        introduction.OnFollowed(known);
+        registration.OnFollowed(known);
         splits?.Follow(live, stopping);
         await skipper.FollowAsync(live, stopping);
-        await floor.RaiseAsync(known, introduction.IsDone, stopping);
-        await introduction.RunAsync(known, stopping);
-        if (introduction.IsDone && known.FeatureLevel >= settings.FloorLevel)
+        await floor.RaiseAsync(known, registration.IsDone, stopping);
+        await registration.RunAsync(known, stopping);
+        if (registration.IsDone && known.FeatureLevel >= settings.FloorLevel)
         {
-            await introduction.ReadmitAsync(known, stopping);
+            await registration.ReadmitAsync(known, stopping);
             await restored.ReplaceAsync(known, stopping);
             await (upkeep?.RunAsync(known, stopping) ?? Task.CompletedTask);
             await creator.RunAsync(known, stopping);

@@ -34,11 +34,11 @@ internal sealed partial class LevelFloor(
     private const string Remedy =
         "A rolling upgrade starts from release 0.7.0. Stop all silos, upgrade all of them, and start them together";
 
-    // A new cluster has level 0 until all its founders have introduced themselves, which takes them a moment.
-    private static readonly TimeSpan IntroductionsTime = TimeSpan.FromSeconds(3);
+    // A new cluster has level 0 until all its founders have registered, which takes them a moment.
+    private static readonly TimeSpan RegistrationsTime = TimeSpan.FromSeconds(3);
 
     private readonly StartLogPolicy _logPolicy = new();
-    private Deadline? _introductions;
+    private Deadline? _registrations;
 
     /// <summary>Whether the cluster is known to have left the older releases behind.</summary>
     public bool IsReached =>
@@ -46,7 +46,7 @@ internal sealed partial class LevelFloor(
 
     /// <summary>
     /// Whether a catalog is raised by <see cref="CatalogStep.FinishUpgrade"/>. That step replaces the levels that silos
-    /// have announced, so a silo introduces itself only after it.
+    /// have announced, so a silo registers only after it.
     /// </summary>
     public static bool TakesFinishUpgrade(Catalog catalog) => catalog.FeatureLevel >= FeatureLevels.Autopilot;
 
@@ -71,9 +71,9 @@ internal sealed partial class LevelFloor(
 
     /// <summary>One attempt to raise the catalog's level to the floor, if it is lower.</summary>
     /// <param name="known">The local catalog.</param>
-    /// <param name="isIntroduced">Whether this silo has introduced itself.</param>
+    /// <param name="isRegistered">Whether this silo has registered.</param>
     /// <param name="stopping">Ends the attempt.</param>
-    public async Task RaiseAsync(Catalog known, bool isIntroduced, CancellationToken stopping)
+    public async Task RaiseAsync(Catalog known, bool isRegistered, CancellationToken stopping)
     {
         if (known.FeatureLevel >= settings.FloorLevel)
         {
@@ -83,7 +83,7 @@ internal sealed partial class LevelFloor(
 
         // After a start the local catalog may be very old.
         if (
-            !IsDue(known, isIntroduced)
+            !IsDue(known, isRegistered)
             || await control.TryReadAsync(stopping) is not { } current
             || current.FeatureLevel >= settings.FloorLevel
         )
@@ -118,9 +118,9 @@ internal sealed partial class LevelFloor(
             ? MessageText.List(names)
             : null;
 
-    private bool IsDue(Catalog known, bool isIntroduced) =>
+    private bool IsDue(Catalog known, bool isRegistered) =>
         TakesFinishUpgrade(known)
-        || (isIntroduced && (_introductions ??= Deadline.After(IntroductionsTime, settings.Time)).HasPassed);
+        || (isRegistered && (_registrations ??= Deadline.After(RegistrationsTime, settings.Time)).HasPassed);
 
     private string? DescribeOlder(SiloLevel[] silos) =>
         Name(silos.Where(one => one.Known < Math.Min(FeatureLevels.Floor, settings.KnownLevel))) is { } names

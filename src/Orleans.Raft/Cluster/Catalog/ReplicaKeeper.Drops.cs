@@ -54,7 +54,7 @@ internal sealed partial class ReplicaKeeper
             }
         }
 
-        // A drop that was planned before this silo's introduction is outdated by it.
+        // A drop that was planned before this silo's registration is outdated by it.
         var isCurrent = known.BindingOf(settings.Silo)?.Process == settings.Process && open.Count == 0;
         var dropped = record.Value.Dropped;
         var recorded = record.Value.Unregistered;

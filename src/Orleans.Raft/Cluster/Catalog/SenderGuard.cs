@@ -45,8 +45,8 @@ internal static class SenderGuard
 
         if (item.FromIncarnation.OpenCounter > binding.OpenCounter)
         {
-            return IsEarlierCopy(binding, new StoreIdentity(store, item.FromIncarnation.OpenCounter), source.Introduced)
-                ? $"whose directory last introduced itself in opening {source.Introduced}, and {binding.OpenCounter} "
+            return IsEarlierCopy(binding, new StoreIdentity(store, item.FromIncarnation.OpenCounter), source.Registered)
+                ? $"whose directory last registered in opening {source.Registered}, and {binding.OpenCounter} "
                     + $"is known: an earlier copy was put back"
                 : null;
         }
@@ -66,12 +66,12 @@ internal static class SenderGuard
 
     /// <summary>
     /// True for an earlier copy of a silo's directory that was started often enough to have a higher counter. Such a
-    /// copy lacks the record of the last introduction. Always false after an introduction by older binaries, which write
+    /// copy lacks the record of the last registration. Always false after a registration by older binaries, which write
     /// no record.
     /// </summary>
-    public static bool IsEarlierCopy(SiloBinding binding, StoreIdentity incarnation, long? introduced) =>
+    public static bool IsEarlierCopy(SiloBinding binding, StoreIdentity incarnation, long? registered) =>
         incarnation.StoreId == binding.Store
         && incarnation.OpenCounter > binding.OpenCounter
-        && introduced < binding.OpenCounter
-        && binding.FeatureLevel >= FeatureLevels.RecordedIntroductions;
+        && registered < binding.OpenCounter
+        && binding.FeatureLevel >= FeatureLevels.RecordedRegistrations;
 }

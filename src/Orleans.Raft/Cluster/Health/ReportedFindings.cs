@@ -87,7 +87,7 @@ internal static class ReportedFindings
 
     /// <summary>The links that a silo reports as cut.</summary>
     public static IEnumerable<LinkReport> CutsOf(SiloReport? report) =>
-        report?.Links.Where(static link => link.Witness.Length > 0) ?? [];
+        report?.Links.Where(static link => link.Intermediary.Length > 0) ?? [];
 
     private static IEnumerable<Finding> OfDisks(
         IReadOnlyDictionary<string, SiloReport> reports,
@@ -143,12 +143,12 @@ internal static class ReportedFindings
         }
     }
 
-    // A report may have come through a witness, so it does not show that the links of its silo work. And a link counts
-    // as cut only some seconds after a witness was found.
+    // A report may have come through an intermediary, so it does not show that the links of its silo work. And a link counts
+    // as cut only some seconds after an intermediary was found.
     private static IEnumerable<Finding> OfSilentLinks(IReadOnlyDictionary<string, SiloReport> reports) =>
         from one in reports
         from link in one.Value.Links
-        where link is { HasRoundTripTicks: false, Witness.Length: 0 } && reports.ContainsKey(link.Peer)
+        where link is { HasRoundTripTicks: false, Intermediary.Length: 0 } && reports.ContainsKey(link.Peer)
         select Finding.Degraded(
             $"{one.Key} has no working link to {link.Peer}, although both have reported. "
                 + $"The last error of {one.Key}: {link.Error.TrimEnd('.')}.",
@@ -180,7 +180,7 @@ internal static class ReportedFindings
             var (_, from, link) = own[0];
             yield return Finding.Degraded(
                 $"{MessageText.List(others)} and {silo} can't reach each other, so Orleans' own calls between them fail, such "
-                    + $"as those to grains and to the grain directory. They all run: {link.Witness} reaches {from} and "
+                    + $"as those to grains and to the grain directory. They all run: {link.Intermediary} reaches {from} and "
                     + $"{link.Peer}. The last error of {from}: {link.Error.TrimEnd('.')}.",
                 Remedies.LinkCut(silo)
             );

@@ -94,12 +94,12 @@ internal sealed class SlowLinks
 
     private bool IsSick(string silo, bool allHaveReplicas)
     {
-        var witnesses = Array.FindAll(_slow, one =>
+        var reporters = Array.FindAll(_slow, one =>
             one.Link.Peer == silo
             && (allHaveReplicas || _reports[one.From].Replicas.Count > 0)
             && _peers[one.From].Count() < _peers[silo].Count()
         );
-        return witnesses.Any(one => witnesses.Any(other => IsBetter(one.From, other.From, one.Link)));
+        return reporters.Any(one => reporters.Any(other => IsBetter(one.From, other.From, one.Link)));
     }
 
     private bool IsBetter(string from, string to, LinkReport slow) =>

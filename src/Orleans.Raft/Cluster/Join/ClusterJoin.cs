@@ -72,7 +72,7 @@ internal sealed partial class ClusterJoin(
                     )
                 )
                 {
-                    // A later silo that has lost its directory is recognized by the catalog, at its introduction.
+                    // A later silo that has lost its directory is recognized by the catalog, at its registration.
                     LogFounderLost(settings.Silo, genesis.Incarnation);
                 }
 

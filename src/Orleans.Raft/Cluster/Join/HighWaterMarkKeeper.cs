@@ -11,7 +11,7 @@ namespace Orleans.Raft.Cluster;
 /// <param name="settings">The silo.</param>
 /// <param name="record">Its record.</param>
 /// <param name="catalog">Names the stores that belong to the cluster.</param>
-/// <param name="channels">Have the witness, and know which silos are silent.</param>
+/// <param name="channels">Have the high-water marks, and know which silos are silent.</param>
 /// <param name="progress">Shows whether the catalog is as new as the silo's start.</param>
 internal sealed class HighWaterMarkKeeper(
     RaftSiloSettings settings,

@@ -75,12 +75,12 @@ internal sealed partial class RestoredCopyRecovery(
     }
 
     /// <summary>Another silo has seen this store's log at a sequence that this opening did not find.</summary>
-    public void OnShortOf(string witness, long mark)
+    public void OnShortOf(string peer, long mark)
     {
-        // Batches that the witness sent before it learned of the list still have the result.
+        // Batches that the peer sent before it learned of the list still have the result.
         if (record.Value.Copies.ListedIn != store.Identity.OpenCounter)
         {
-            VoidAll($"{witness} has seen its log durable up to batch {mark}, and it was opened with batch {_opened}");
+            VoidAll($"{peer} has seen its log durable up to batch {mark}, and it was opened with batch {_opened}");
         }
     }
 
@@ -148,7 +148,7 @@ internal sealed partial class RestoredCopyRecovery(
         }
     }
 
-    /// <summary>One round of the replacement. Called once the store's introduction is decided.</summary>
+    /// <summary>One round of the replacement. Called once the store's registration is decided.</summary>
     /// <param name="known">The catalog that the silo has followed.</param>
     /// <param name="stopping">Ends the round.</param>
     public async Task ReplaceAsync(Catalog known, CancellationToken stopping)

@@ -35,7 +35,7 @@ internal sealed class SiloJoinProgress
     /// <summary>The last entry of each group of which the silo has data, although it does not register its family.</summary>
     public ImmutableDictionary<RaftGroupId, EntryId> IdleGroups { get; set; } = [];
 
-    /// <summary>The silo has introduced itself to a catalog at the floor, and has made all its replicas.</summary>
+    /// <summary>The silo has registered with a catalog at the floor, and has made all its replicas.</summary>
     public bool IsSettled { get; set; }
 
     /// <summary>

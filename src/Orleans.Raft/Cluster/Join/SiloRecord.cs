@@ -6,7 +6,7 @@ namespace Orleans.Raft.Cluster;
 
 /// <summary>
 /// What a silo keeps beside the control group's log, with or without a replica of that group: which cluster it belongs
-/// to, where the control group is, and when the silo last introduced itself. A change takes effect only once it is on
+/// to, where the control group is, and when the silo last registered. A change takes effect only once it is on
 /// disk.
 /// </summary>
 /// <param name="silo">This silo's name.</param>
@@ -79,7 +79,7 @@ internal sealed class SiloRecord(string silo, ILogStore store)
         var isHolder = binding is not null && !removed.Contains(binding.Replica);
         _log = await store.OpenAsync(CatalogGroups.MetaId, cancellationToken);
 
-        // A store that once had a replica of the group has introduced itself. In which opening is unknown (null): that
+        // A store that once had a replica of the group has registered. In which opening is unknown (null): that
         // was recorded in the record, which a crash lost together with the replica.
         var record = new MetaRecord(
             genesis,
@@ -88,7 +88,7 @@ internal sealed class SiloRecord(string silo, ILogStore store)
             CatalogGroups.PlacementOf(CatalogGroups.Begin(genesis), CatalogGroups.MetaId)!.Replicas
         )
         {
-            Introduced = removed.Count == 0 ? 0 : null,
+            Registered = removed.Count == 0 ? 0 : null,
         };
         await WriteAsync(record, WithFirstMembers(genesis));
     }

@@ -5,14 +5,14 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Cluster;
 
 /// <summary>
-/// Introduces this silo's store to the cluster, once in every incarnation, and stops the silo's replicas where the
+/// Registers this silo's store with the cluster, once in every incarnation, and stops the silo's replicas where the
 /// store is not, or no longer, the silo's own (docs/safety/history.md#openings, #replacement).
 /// </summary>
 /// <param name="settings">The silo.</param>
 /// <param name="store">Its store.</param>
-/// <param name="record">Its record, which records the introduction.</param>
+/// <param name="record">Its record, which records the registration.</param>
 /// <param name="catalog">What is decided.</param>
-/// <param name="control">Judges the introduction.</param>
+/// <param name="control">Judges the registration.</param>
 /// <param name="groups">The silo's groups.</param>
 /// <param name="members">Knows other silos of this silo's name.</param>
 /// <param name="peers">Sends requests to the silos that hold the control group.</param>
@@ -35,15 +35,15 @@ internal sealed partial class StoreRegistration(
     private bool _hasSeenItself;
     private string _loggedReason = "";
 
-    /// <summary>True once the control group has judged the introduction.</summary>
+    /// <summary>True once the control group has judged the registration.</summary>
     public bool IsDone { get; private set; }
 
     /// <summary>The store had replicas when it was opened.</summary>
     public bool HadReplicas { get; set; }
 
     /// <summary>
-    /// Introduces the store, unless that is done. A counter that the catalog has seen before means a restored
-    /// directory. Runs as early as possible: an earlier copy of the directory goes undetected until its introduction,
+    /// Registers the store, unless that is done. A counter that the catalog has seen before means a restored
+    /// directory. Runs as early as possible: an earlier copy of the directory goes undetected until its registration,
     /// and may acknowledge entries until then.
     /// </summary>
     public async Task RunAsync(Catalog known, CancellationToken stopping)
@@ -64,7 +64,7 @@ internal sealed partial class StoreRegistration(
             return;
         }
 
-        if (!isOther && !await MayIntroduceAsync(stopping))
+        if (!isOther && !await MayRegisterAsync(stopping))
         {
             return;
         }
@@ -75,10 +75,10 @@ internal sealed partial class StoreRegistration(
         }
 
         var incarnation = store.Identity;
-        if (record.Value.Introduced != incarnation.OpenCounter)
+        if (record.Value.Registered != incarnation.OpenCounter)
         {
-            // Before the introduction: an earlier copy of the directory is recognized by the missing record.
-            await record.WriteAsync(record.Value with { Introduced = incarnation.OpenCounter });
+            // Before the registration: an earlier copy of the directory is recognized by the missing record.
+            await record.WriteAsync(record.Value with { Registered = incarnation.OpenCounter });
         }
 
         var command = new MetaCommand.Announce(
@@ -114,7 +114,7 @@ internal sealed partial class StoreRegistration(
     }
 
     /// <summary>
-    /// Takes this silo back into service if the others retired it because it was gone. Separate from the introduction,
+    /// Takes this silo back into service if the others retired it because it was gone. Separate from the registration,
     /// whose catalog may be older than the retirement. The local catalog may also be older than an operator's removal
     /// of the silo, so the control group decides.
     /// </summary>
@@ -125,13 +125,13 @@ internal sealed partial class StoreRegistration(
 
     /// <summary>
     /// Checks whether the directory is an earlier copy, and whether another process has taken over the name or the store
-    /// since this process introduced itself: with a copied directory, or as a replacement. A silo that the catalog has
-    /// forgotten meanwhile introduces itself again.
+    /// since this process registered: with a copied directory, or as a replacement. A silo that the catalog has
+    /// forgotten meanwhile registers again.
     /// </summary>
     public void Check(Catalog known)
     {
-        // The catalog may merely be older than the introduction. But the silo may also have been forgotten before any
-        // catalog has shown it, and a repeated introduction changes nothing.
+        // The catalog may merely be older than the registration. But the silo may also have been forgotten before any
+        // catalog has shown it, and a repeated registration changes nothing.
         if (known.BindingOf(settings.Silo) is null)
         {
             _hasSeenItself = false;
@@ -143,7 +143,7 @@ internal sealed partial class StoreRegistration(
             return;
         }
 
-        // A catalog from before this process's introduction can't show a takeover.
+        // A catalog from before this process's registration can't show a takeover.
         _hasSeenItself |= binding.Process == settings.Process;
         if (!_hasSeenItself && WhyEarlierCopy(binding) is { } reason)
         {
@@ -171,12 +171,12 @@ internal sealed partial class StoreRegistration(
 
     /// <summary>
     /// Called when the replicas that the local catalog gives this silo have been created. The silo is settled once that
-    /// catalog contains its introduction, and is at the floor.
+    /// catalog contains its registration, and is at the floor.
     /// </summary>
     public void OnFollowed(Catalog known) =>
         progress.IsSettled |= _hasSeenItself && known.FeatureLevel >= settings.FloorLevel;
 
-    // Until a local catalog has shown the introduction, another store in it may be the predecessor or a successor. The
+    // Until a local catalog has shown the registration, another store in it may be the predecessor or a successor. The
     // current catalog tells which.
     private async Task CheckUnseenTakeoverAsync(Catalog known, CancellationToken stopping)
     {
@@ -221,11 +221,11 @@ internal sealed partial class StoreRegistration(
         !HadReplicas && binding is not null && binding.Store != store.Identity.StoreId;
 
     // An earlier copy that was started often enough has a new counter, too. But it lacks the record of the last
-    // introduction.
-    private async Task<bool> MayIntroduceAsync(CancellationToken stopping)
+    // registration.
+    private async Task<bool> MayRegisterAsync(CancellationToken stopping)
     {
         var incarnation = store.Identity;
-        if (record.Value.Introduced is not { } introduced || introduced == incarnation.OpenCounter)
+        if (record.Value.Registered is not { } registered || registered == incarnation.OpenCounter)
         {
             return true;
         }
@@ -258,10 +258,10 @@ internal sealed partial class StoreRegistration(
     private string? WhyEarlierCopy(SiloBinding binding)
     {
         var mine = store.Identity;
-        var introduced = record.Value.Introduced;
+        var registered = record.Value.Registered;
         return binding.Store != mine.StoreId || binding.Process == settings.Process ? null
-            : binding.OpenCounter > introduced && binding.FeatureLevel >= FeatureLevels.RecordedIntroductions
-                ? $"it last introduced itself in opening {introduced}, and the cluster knows opening "
+            : binding.OpenCounter > registered && binding.FeatureLevel >= FeatureLevels.RecordedRegistrations
+                ? $"it last registered in opening {registered}, and the cluster knows opening "
                     + $"{binding.OpenCounter}: an earlier copy of the directory was put back"
             : binding.OpenCounter >= mine.OpenCounter
                 ? $"this is its opening {mine.OpenCounter}, and opening {binding.OpenCounter} is known already: the "

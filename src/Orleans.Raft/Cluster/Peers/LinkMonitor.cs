@@ -9,8 +9,8 @@ namespace Orleans.Raft.Cluster;
 /// Tells a link that is cut from a silo that is down, and keeps storage working meanwhile.
 /// <para>
 /// To this silo both look the same: the peer is silent. So each second it sends the peer one request directly, and at the
-/// same time through other silos, the <em>witnesses</em>. If twice in a row only a witness brings the answer, the link
-/// is <em>cut</em>. A peer that was paused or has restarted answers on both ways at once.
+/// same time through other silos, the <em>intermediaries</em>. If twice in a row only an intermediary brings the
+/// answer, the link is <em>cut</em>. A peer that was paused or has restarted answers on both ways at once.
 /// </para>
 /// <para>
 /// Raft alone does not help callers then. A leader at one end keeps its majority, and the other end can't reach it. So a
@@ -38,7 +38,7 @@ internal sealed partial class LinkMonitor(
     Successors successors
 )
 {
-    private const int MostWitnesses = 4;
+    private const int MostIntermediaries = 4;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -77,9 +77,9 @@ internal sealed partial class LinkMonitor(
         );
 
     /// <summary>The silos through which to ask a peer as well; none unless it is silent and may run.</summary>
-    public string[] WitnessesOf(string peer) =>
+    public string[] IntermediariesOf(string peer) =>
         (channels.Find(peer) is { SilentSince: not null } || _failed.ContainsKey(peer)) && IsSuspect(peer)
-            ? ChooseWitnesses(peer)
+            ? ChooseIntermediaries(peer)
             : [];
 
     /// <summary>
@@ -108,7 +108,7 @@ internal sealed partial class LinkMonitor(
                 : new LinkReport
                 {
                     Error = probe?.Error ?? "it does not answer",
-                    Witness = probe is { IsCut: true } ? probe.Witness : "",
+                    Intermediary = probe is { IsCut: true } ? probe.Intermediary : "",
                 };
             link.Peer = peer;
             link.SlowSeconds = seconds;
@@ -124,11 +124,11 @@ internal sealed partial class LinkMonitor(
 
     private bool IsSuspect(string peer) => peer != settings.Silo && !IsOpen(peer) && MayRun(peer);
 
-    // The last witness comes first, then silos that are known to answer. They are drawn, so that in a large cluster the
-    // only one is found in time.
-    private string[] ChooseWitnesses(string peer)
+    // The last intermediary comes first, then silos that are known to answer. They are drawn, so that in a large
+    // cluster the only one is found in time.
+    private string[] ChooseIntermediaries(string peer)
     {
-        var last = _failed.GetValueOrDefault(peer)?.Witness;
+        var last = _failed.GetValueOrDefault(peer)?.Intermediary;
         return
         [
             .. (members.Others ?? [])
@@ -136,7 +136,7 @@ internal sealed partial class LinkMonitor(
                     silo != peer && (IsOpen(silo) || (channels.Find(silo) is null && !_failed.ContainsKey(silo)))
                 )
                 .OrderBy(silo => (silo != last, !IsOpen(silo), Platform.Current.Random.Next()))
-                .Take(MostWitnesses),
+                .Take(MostIntermediaries),
         ];
     }
 
@@ -167,10 +167,12 @@ internal sealed partial class LinkMonitor(
 
     private async Task ProbeAsync(string peer)
     {
-        var witnesses = ChooseWitnesses(peer);
+        var intermediaries = ChooseIntermediaries(peer);
         var direct = peers.AskAsync(peer, new PeerRequest { Clock = true });
         var answers = await Task.WhenAll(
-            witnesses.Select(witness => peers.AskThroughAsync(witness, peer, new PeerRequest { Clock = true }))
+            intermediaries.Select(intermediary =>
+                peers.AskThroughAsync(intermediary, peer, new PeerRequest { Clock = true })
+            )
         );
         var found = Array.FindIndex(answers, static answer => answer is { HasClockTicks: true });
 
@@ -181,8 +183,8 @@ internal sealed partial class LinkMonitor(
             reply is { Kind: ReplyKind.Failed, Failure.Length: > 0 }
                 ? new Probe(
                     reply.Failure,
-                    found < 0 ? null : witnesses[found],
-                    IsCut: found >= 0 && _failed.GetValueOrDefault(peer) is { Witness: not null }
+                    found < 0 ? null : intermediaries[found],
+                    IsCut: found >= 0 && _failed.GetValueOrDefault(peer) is { Intermediary: not null }
                 )
                 : null
         );
@@ -202,7 +204,7 @@ internal sealed partial class LinkMonitor(
 
         if (!wasCut && probe is not null && IsCut(peer))
         {
-            LogCut(settings.Logger, settings.Silo, peer, probe.Witness!, probe.Error);
+            LogCut(settings.Logger, settings.Silo, peer, probe.Intermediary!, probe.Error);
         }
     }
 
@@ -230,7 +232,7 @@ internal sealed partial class LinkMonitor(
             .ToArray();
         var reports = await AskForLinksAsync([
             settings.Silo,
-            .. drawn.Intersect(slow).Take(MostWitnesses),
+            .. drawn.Intersect(slow).Take(MostIntermediaries),
             .. drawn.Except(slow).Take(1),
         ]);
         var avoided = new SlowLinks(reports, allHaveReplicas: true).Avoided.ToArray();
@@ -273,14 +275,14 @@ internal sealed partial class LinkMonitor(
     [LoggerMessage(
         EventId = (int)RaftEvent.LinkCut,
         Level = LogLevel.Warning,
-        Message = "Raft on {Silo}: can't reach {Peer}, although that silo is running and {Witness} reaches it: {Error}. "
+        Message = "Raft on {Silo}: can't reach {Peer}, although that silo is running and {Intermediary} reaches it: {Error}. "
             + "This silo hands its groups to silos that reach both. Check the network between the two."
     )]
-    private static partial void LogCut(ILogger logger, string silo, string peer, string witness, string error);
+    private static partial void LogCut(ILogger logger, string silo, string peer, string intermediary, string error);
 
     /// <summary>A request that a peer has not answered directly.</summary>
     /// <param name="Error">Why not.</param>
-    /// <param name="Witness">The silo that brought its answer; null if none did.</param>
-    /// <param name="IsCut">The probe before had a witness too.</param>
-    private sealed record Probe(string Error, string? Witness, bool IsCut);
+    /// <param name="Intermediary">The silo that brought its answer; null if none did.</param>
+    /// <param name="IsCut">The probe before had an intermediary too.</param>
+    private sealed record Probe(string Error, string? Intermediary, bool IsCut);
 }

@@ -28,8 +28,8 @@ internal sealed class PeerClient(
     /// <summary>Whether this silo has lately passed on a probe between two silos that don't reach each other.</summary>
     public bool IsBridge => settings.Clock.Now.Ticks < Volatile.Read(ref _bridgesUntil);
 
-    /// <inheritdoc cref="LinkMonitor.WitnessesOf"/>
-    public Func<string, string[]> WitnessesOf { get; set; } = static _ => [];
+    /// <inheritdoc cref="LinkMonitor.IntermediariesOf"/>
+    public Func<string, string[]> IntermediariesOf { get; set; } = static _ => [];
 
     /// <summary>
     /// Sends a request to a silo; null where it runs without Raft. The report of a silent silo is also requested through
@@ -38,15 +38,18 @@ internal sealed class PeerClient(
     public Task<PeerAnswer?> AskAsync(string peer, PeerRequest request, TimeSpan? timeout = null)
     {
         var direct = AskDirectlyAsync(peer, request, timeout);
-        return request.HasReport && WitnessesOf(peer) is [_, ..] witnesses
-            ? FirstReportAsync(direct, [.. witnesses.Select(witness => AskThroughAsync(witness, peer, request))])
+        return request.HasReport && IntermediariesOf(peer) is [_, ..] intermediaries
+            ? FirstReportAsync(
+                direct,
+                [.. intermediaries.Select(intermediary => AskThroughAsync(intermediary, peer, request))]
+            )
             : direct;
     }
 
-    /// <summary>Has a witness pass a request on.</summary>
-    public Task<PeerAnswer?> AskThroughAsync(string witness, string peer, PeerRequest request) =>
+    /// <summary>Has an intermediary pass a request on.</summary>
+    public Task<PeerAnswer?> AskThroughAsync(string intermediary, string peer, PeerRequest request) =>
         AskDirectlyAsync(
-            witness,
+            intermediary,
             new PeerRequest
             {
                 Forward = new() { Silo = peer, Request = request.Clone() },

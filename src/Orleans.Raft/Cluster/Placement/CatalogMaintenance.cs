@@ -7,10 +7,10 @@ namespace Orleans.Raft.Cluster;
 /// <summary>
 /// The changes to the catalog that no operator asks for, and their counterpart in this silo's channels.
 /// <para>
-/// Every silo introduces itself to the catalog, including workers that an autoscaler replaces all day under new names.
+/// Every silo registers with the catalog, including workers that an autoscaler replaces all day under new names.
 /// If they stayed, the catalog would grow without bound, each silo would keep a channel to each of them, and one that
 /// left with older binaries would hold the feature level down for good. So each silo drops its channels to silos that
-/// have left, and the control group's leader deletes them from the catalog. A silo that was only away introduces
+/// have left, and the control group's leader deletes them from the catalog. A silo that was only away registers
 /// itself again. Besides, each silo declares its zone and whether it is a holder, and the leader keeps the control
 /// group as fault-tolerant as the families.
 /// </para>
@@ -114,7 +114,7 @@ internal sealed partial class CatalogMaintenance(
             .Take(MaxSilosPerRound)
             .ToList();
 
-        // A silo introduces itself before membership shows it, and may take long to join.
+        // A silo registers before membership shows it, and may take long to join.
         var answering = await roster.AskAsync(due);
         due.RemoveAll(silo => answering.ContainsKey(silo.Silo));
 

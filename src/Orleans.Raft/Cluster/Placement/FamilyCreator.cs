@@ -51,7 +51,7 @@ internal sealed partial class FamilyCreator(
             && await roster.FindNewcomerAsync(catalog, silo => Holders.IsNamedVoter(settings, silo)) is { } spare
         )
         {
-            return $"{spare} has not introduced itself yet";
+            return $"{spare} has not registered yet";
         }
 
         var answers = await roster.AskAsync(catalog.Silos.Where(static silo => !silo.IsRetired));

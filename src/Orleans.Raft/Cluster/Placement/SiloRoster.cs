@@ -49,7 +49,7 @@ internal sealed class SiloRoster(
 
     /// <summary>
     /// The silos without replicas that are gone, each with whether that has lasted for the replacement delay. A silo
-    /// that has introduced itself again is missed anew.
+    /// that has registered again is missed anew.
     /// </summary>
     public (SiloBinding Silo, bool IsLasting)[] FindAbsent(Catalog known)
     {
@@ -86,7 +86,7 @@ internal sealed class SiloRoster(
             .ToDictionary(static found => found.Silo.Silo, static found => found.Answer!, StringComparer.Ordinal);
     }
 
-    /// <summary>Whether a silo with Raft runs that has not introduced itself to the catalog yet.</summary>
+    /// <summary>Whether a silo with Raft runs that has not registered with the catalog yet.</summary>
     /// <param name="known">The catalog.</param>
     /// <param name="counts">Which silos are of interest.</param>
     public async Task<string?> FindNewcomerAsync(Catalog known, Func<string, bool> counts)
@@ -100,7 +100,7 @@ internal sealed class SiloRoster(
 
     /// <summary>
     /// The catalog with the holder settings of running silos that it does not record yet: a silo declares its holder
-    /// setting a moment after its introduction. For planning; never stored.
+    /// setting a moment after its registration. For planning; never stored.
     /// </summary>
     public async Task<Catalog> WithHolderSettingsAsync(Catalog known)
     {

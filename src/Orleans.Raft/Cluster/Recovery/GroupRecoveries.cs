@@ -39,7 +39,7 @@ internal sealed partial class GroupRecoveries(
     /// </summary>
     public async Task RecoverAsync(RaftGroupId group, string confirmation, CancellationToken cancellationToken)
     {
-        // A lost silo that returns introduces itself, which changes the catalog's version and so outdates the plan.
+        // A lost silo that returns registers, which changes the catalog's version and so outdates the plan.
         var description = await control.ChangeAsync(
             ConfirmAsync,
             Deadline.After(settings.RequestTimeout, settings.Time),

@@ -40,7 +40,7 @@ internal interface ISplitPort
 /// the source serves them (docs/safety/splits.md#splits).
 /// <list type="number">
 /// <item><b>Begin.</b> When all replicas of the target run, the source records the key of each row that changes in those
-/// slots, in numbered <b>rounds</b>.</item>
+/// slots, in numbered rounds of copying.</item>
 /// <item><b>Put.</b> The driver copies all rows to the target, page by page. Then it closes the round with
 /// <b>NextRound</b>, copies the rows that were recorded in it, and repeats that until a round is short.</item>
 /// <item><b>Seal.</b> The source refuses the slots from now on. The last round is copied, and its last page makes the

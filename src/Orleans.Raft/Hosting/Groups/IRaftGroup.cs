@@ -64,7 +64,7 @@ public interface IRaftGroup
     /// This method waits until the replica votes. <see cref="IRaftManagementGrain.AddReplicaAsync"/> does not wait: it
     /// returns once the request is stored.
     /// </remarks>
-    /// <param name="silo">A silo that has introduced itself to the cluster, by running once.</param>
+    /// <param name="silo">A silo that has registered with the cluster, by running once.</param>
     /// <param name="progress">Gets the group's status again and again while it changes; may be null.</param>
     /// <param name="cancellationToken">Ends the waiting.</param>
     /// <exception cref="RaftException">The silo has a replica of the group, or is not known; nothing was changed. Or

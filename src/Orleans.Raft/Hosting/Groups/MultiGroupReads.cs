@@ -9,7 +9,7 @@ namespace Orleans.Raft.Hosting;
 /// <remarks>
 /// <para>
 /// A read needs two things: proof that the replica has applied every acknowledged write, and the rows. For the proof, a
-/// <b>round</b> sends an ordinary read with an empty query, the <b>probe</b>, to each of the groups. They leave
+/// round sends an ordinary read with an empty query, the <b>probe</b>, to each of the groups. They leave
 /// together, so their Raft messages share the channels' batches. Reads that arrive during a round share the next one. A
 /// round costs more than a short query, so it lasts until its short queries have their rows, and more reads share each.
 /// </para>

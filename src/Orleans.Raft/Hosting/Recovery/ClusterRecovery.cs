@@ -154,7 +154,7 @@ internal sealed class ClusterRecovery
     // it.
     private bool IsRestored(SurvivorDirectory silo, Catalog catalog) =>
         silo.Record.Copies is not { IsAllVoid: false, Void.IsEmpty: true }
-        || silo.Record.Introduced < catalog.BindingOf(silo.Silo)?.OpenCounter
+        || silo.Record.Registered < catalog.BindingOf(silo.Silo)?.OpenCounter
         || _silos
             .SelectMany(static other => other.Record.Copies.HighWaterMarks)
             .Any(mark =>

@@ -12,7 +12,7 @@ internal interface IReplicaGrain : IGrainWithStringKey
 {
     /// <summary>Activates the grain, which takes its replica over.</summary>
     [Alias("Adopt")]
-    Task AdoptAsync();
+    Task AttachAsync();
 }
 
 /// <inheritdoc cref="IReplicaGrain"/>
@@ -39,7 +39,7 @@ internal sealed class ReplicaGrain(RaftHost host, ClientGuard guard) : Grain, IR
         }
 
         _scheduler = new GrainScheduler(GrainContext.Scheduler);
-        return AdoptAsync();
+        return AttachAsync();
     }
 
     /// <inheritdoc/>
@@ -47,7 +47,7 @@ internal sealed class ReplicaGrain(RaftHost host, ClientGuard guard) : Grain, IR
     {
         if (_scheduler is not null)
         {
-            host.Adoption.GiveBack(_group, _scheduler);
+            host.Scheduling.Detach(_group, _scheduler);
         }
 
         return Task.CompletedTask;
@@ -66,10 +66,10 @@ internal sealed class ReplicaGrain(RaftHost host, ClientGuard guard) : Grain, IR
     }
 
     /// <inheritdoc/>
-    public Task AdoptAsync()
+    public Task AttachAsync()
     {
         // The replica may be another one than at the activation: removed, and made anew under another number.
-        host.Adoption.Adopt(_group, _scheduler!);
+        host.Scheduling.Attach(_group, _scheduler!);
         return Task.CompletedTask;
     }
 }

@@ -25,22 +25,22 @@ internal sealed partial class ReplicaGrainScheduling(
     private long _last;
     private int _isRunning;
 
-    /// <summary>A replica may have to be adopted.</summary>
+    /// <summary>A replica may have to be attached.</summary>
     public void Request() => _isDue = true;
 
     /// <summary>A grain takes its replica over.</summary>
-    public void Adopt(RaftGroupId group, IReplicaScheduler scheduler)
+    public void Attach(RaftGroupId group, IReplicaScheduler scheduler)
     {
         raft.Groups.ReplicaOf(group)?.MoveTo(scheduler);
-        LogAdopted(group, silo, "adopted by its grain");
+        LogAttached(group, silo, "attached to its grain");
     }
 
     /// <summary>A grain gives its replica back.</summary>
-    public void GiveBack(RaftGroupId group, IReplicaScheduler scheduler)
+    public void Detach(RaftGroupId group, IReplicaScheduler scheduler)
     {
         raft.Groups.ReplicaOf(group)?.MoveBack(scheduler, raft.Replicas.Scheduler);
         _isDue = true;
-        LogAdopted(group, silo, "given back by its grain");
+        LogAttached(group, silo, "detached from its grain");
     }
 
     /// <summary>
@@ -58,11 +58,11 @@ internal sealed partial class ReplicaGrainScheduling(
         {
             // Cleared first, so that a request during this round causes another one.
             _isDue = false;
-            _ = AdoptAllAsync();
+            _ = AttachAllAsync();
         }
     }
 
-    private async Task AdoptAllAsync()
+    private async Task AttachAllAsync()
     {
         foreach (var replica in raft.Groups.Replicas)
         {
@@ -73,7 +73,7 @@ internal sealed partial class ReplicaGrainScheduling(
 
             try
             {
-                await grains.Value.GetGrain<IReplicaGrain>(ReplicaKey.Of(replica.Group, silo)).AdoptAsync();
+                await grains.Value.GetGrain<IReplicaGrain>(ReplicaKey.Of(replica.Group, silo)).AttachAsync();
             }
             catch (Exception exception)
                 when (CallRejections.IsRejection(exception) && !replica.IsOn(raft.Replicas.Scheduler))
@@ -84,7 +84,7 @@ internal sealed partial class ReplicaGrainScheduling(
             {
                 // The replica runs all the same; the grain is called again in a second.
                 _isDue = true;
-                LogNotAdopted(replica.Group, silo, exception);
+                LogNotAttached(replica.Group, silo, exception);
                 break;
             }
         }
@@ -94,17 +94,17 @@ internal sealed partial class ReplicaGrainScheduling(
     }
 
     [LoggerMessage(
-        EventId = (int)RaftEvent.GrainAdopted,
+        EventId = (int)RaftEvent.GrainAttached,
         Level = LogLevel.Debug,
         Message = "Replica {Group} on {Silo}: {What}."
     )]
-    private partial void LogAdopted(RaftGroupId group, string silo, string what);
+    private partial void LogAttached(RaftGroupId group, string silo, string what);
 
     [LoggerMessage(
         EventId = (int)RaftEvent.GrainNotReached,
         Level = LogLevel.Warning,
-        Message = "Replica {Group} on {Silo}: its grain could not be called to adopt it; it runs without. "
+        Message = "Replica {Group} on {Silo}: its grain could not be called to attach it; it runs without. "
             + "Grain call filters must let a call pass if context.IsRaftInternalCall() is true."
     )]
-    private partial void LogNotAdopted(RaftGroupId group, string silo, Exception exception);
+    private partial void LogNotAttached(RaftGroupId group, string silo, Exception exception);
 }

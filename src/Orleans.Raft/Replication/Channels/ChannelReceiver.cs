@@ -20,9 +20,9 @@ internal interface IChannelSink
 
 /// <summary>The process that sends on a channel.</summary>
 /// <param name="Process">Random number of the process.</param>
-/// <param name="Introduced">The last opening in which its directory introduced itself before; null where it does not
+/// <param name="Registered">The last opening in which its directory registered before; null where it does not
 /// know.</param>
-internal readonly record struct PeerProcess(Guid Process, long? Introduced)
+internal readonly record struct PeerProcess(Guid Process, long? Registered)
 {
     /// <summary>Its network address as text: answers can be sent to it before membership shows the silo.</summary>
     public string? Address { get; init; }
@@ -43,7 +43,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
     // The latest batches before the next one that have not arrived.
     private readonly List<long> _skipped = [];
     private StoreIdentity _peerIncarnation;
-    private long? _peerIntroduced;
+    private long? _peerRegistered;
     private bool _isPeerCopy;
     private Guid _peerProcess;
     private long _session;
@@ -68,7 +68,7 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
                 from.StoreId == _peerIncarnation.StoreId
                 && from.OpenCounter < _peerIncarnation.OpenCounter
                 && !_isPeerCopy
-                && !settings.IsEarlierCopy(peer, _peerIncarnation, _peerIntroduced)
+                && !settings.IsEarlierCopy(peer, _peerIncarnation, _peerRegistered)
             )
             {
                 sink.Refused(peer, DropReason.EarlierLife, $"batch of {from}, {_peerIncarnation} has sent since");
@@ -79,13 +79,13 @@ internal sealed class ChannelReceiver(string peer, IChannelSink sink, IReplicaCl
             _held.Clear();
             _skipped.Clear();
             _peerIncarnation = from;
-            _peerIntroduced = header.FromIntroduced;
+            _peerRegistered = header.FromRegistered;
             if (header.FromProcess != _peerProcess)
             {
                 _peerProcess = header.FromProcess;
                 sink.ProcessChanged(
                     peer,
-                    new PeerProcess(header.FromProcess, header.FromIntroduced) { Address = header.FromAddress }
+                    new PeerProcess(header.FromProcess, header.FromRegistered) { Address = header.FromAddress }
                 );
             }
 

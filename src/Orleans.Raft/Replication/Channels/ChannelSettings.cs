@@ -60,7 +60,7 @@ internal sealed record ChannelSettings
 
     /// <summary>
     /// Whether the cluster refuses an incarnation of a silo as an earlier copy of its directory, given the opening in
-    /// which that directory last introduced itself (docs/safety/history.md#openings).
+    /// which that directory last registered (docs/safety/history.md#openings).
     /// </summary>
     public Func<string, StoreIdentity, long?, bool> IsEarlierCopy { get; init; } = static (_, _, _) => false;
 

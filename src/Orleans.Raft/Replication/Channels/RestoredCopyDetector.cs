@@ -8,7 +8,7 @@ namespace Orleans.Raft.Replication;
 /// </summary>
 /// <remarks>
 /// A log numbers its synced batches, and every channel header has two such numbers: the last one that is durable now,
-/// and the last one that the sender found when it opened its log. The witness keeps the highest durable number of each
+/// and the last one that the sender found when it opened its log. The receiver keeps the highest durable number of each
 /// store as its <em>high-water mark</em>. No crash takes a durable batch back, so a later opening that found less than
 /// the high-water mark has opened an older log. Headers without the numbers prove nothing, and leave the high-water
 /// mark as it is.

@@ -57,10 +57,10 @@ internal enum RaftEvent
     /// <summary>A channel refused what came.</summary>
     ChannelRefused = 181022,
 
-    /// <summary>A grain adopted its replica or gave it back.</summary>
-    GrainAdopted = 181030,
+    /// <summary>A grain attached or detached its replica.</summary>
+    GrainAttached = 181030,
 
-    /// <summary>A grain could not be called to adopt its replica.</summary>
+    /// <summary>A grain could not be called to attach its replica.</summary>
     GrainNotReached = 181031,
 
     /// <summary>The silo's disk does not answer.</summary>

@@ -18,32 +18,32 @@ internal static class ChangeCodec
 
     /// <exception cref="WireFormatException">The group's state machine records no changes.</exception>
     public static ChangeAnswer ReadAnswer(ReadOnlyMemory<byte> bytes) =>
-        TryRead(ChangeAnswer.Parser, bytes) is { Rounds: not null } answer
+        TryRead(ChangeAnswer.Parser, bytes) is { Eras: not null } answer
             ? answer
             : throw new WireFormatException(
-                "Expected the rounds of a group's recorded changes, and found another answer."
+                "Expected the eras of a group's recorded changes, and found another answer."
             );
 }
 
 /// <content>What the numbers mean.</content>
-internal sealed partial class ChangeRounds
+internal sealed partial class ChangeEras
 {
-    /// <summary>The rounds of a group that has never recorded a change.</summary>
-    public static ChangeRounds Never => new() { Kept = 1 };
+    /// <summary>The eras of a group that has never recorded a change.</summary>
+    public static ChangeEras Never => new() { Kept = 1 };
 
     /// <summary>Whether changes are recorded.</summary>
-    public bool IsRecording => Kept <= Round;
+    public bool IsRecording => Kept <= Era;
 
-    /// <summary>Whether every change since the group was in a round is recorded.</summary>
-    public bool Cover(uint since) => Kept <= since && since <= Round;
+    /// <summary>Whether every change since the group was in an era is recorded.</summary>
+    public bool Cover(uint since) => Kept <= since && since <= Era;
 
-    /// <summary>The rounds after a command. A late or repeated command changes nothing.</summary>
-    public ChangeRounds RaisedTo(ChangeRounds asked)
+    /// <summary>The eras after a command. A late or repeated command changes nothing.</summary>
+    public ChangeEras RaisedTo(ChangeEras asked)
     {
-        var round = Math.Max(Round, asked.Round);
+        var era = Math.Max(Era, asked.Era);
         var kept = Math.Max(Kept, asked.Kept);
 
-        // A group that was not recording throughout the kept rounds must not claim to have their change records.
-        return new() { Round = round, Kept = Cover(kept) ? kept : Math.Max(kept, round) };
+        // A group that was not recording throughout the kept eras must not claim to have their change records.
+        return new() { Era = era, Kept = Cover(kept) ? kept : Math.Max(kept, era) };
     }
 }

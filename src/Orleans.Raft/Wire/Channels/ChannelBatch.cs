@@ -40,10 +40,10 @@ internal readonly record struct ChannelHeader(
     public Guid FromProcess { get; init; }
 
     /// <summary>
-    /// The last opening in which the sender's directory introduced itself to the cluster before this one; null where it
+    /// The last opening in which the sender's directory registered with the cluster before this one; null where it
     /// does not know.
     /// </summary>
-    public long? FromIntroduced { get; init; }
+    public long? FromRegistered { get; init; }
 
     /// <summary>How far the sender's log is durable; null where it does not say.</summary>
     public LogSequences? FromLog { get; init; }

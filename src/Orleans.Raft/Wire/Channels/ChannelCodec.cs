@@ -89,7 +89,7 @@ internal static class ChannelCodec
         writer.OptionalNumber(9, header.Sequence);
         writer.OptionalText(11, header.FromAddress);
         writer.OptionalIdentity(12, header.FromProcess);
-        writer.OptionalNumber(13, header.FromIntroduced + 1 ?? 0);
+        writer.OptionalNumber(13, header.FromRegistered + 1 ?? 0);
         writer.OptionalNumber(14, header.Receipt.Session);
         writer.OptionalNumber(15, header.Receipt.Sequence);
         writer.OptionalNumber(16, header.Receipt.Missing);
@@ -210,7 +210,7 @@ internal static class ChannelCodec
                 9 => header with { Sequence = reader.Number() },
                 11 => header with { FromAddress = ReadText(ref reader) },
                 12 => header with { FromProcess = reader.Identity() },
-                13 => header with { FromIntroduced = reader.Number() - 1 },
+                13 => header with { FromRegistered = reader.Number() - 1 },
                 14 => header with { Receipt = header.Receipt with { Session = reader.Number() } },
                 15 => header with { Receipt = header.Receipt with { Sequence = reader.Number() } },
                 16 => header with { Receipt = header.Receipt with { Missing = reader.Number() } },

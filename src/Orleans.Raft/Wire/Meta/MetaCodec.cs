@@ -51,7 +51,7 @@ internal static partial class MetaCodec
             Replica = ToSchema(value.Replica),
             Members = { value.Members.Select(ToSchema) },
             IsRecovering = value.IsRecovering,
-            Introduced = (ulong)(value.Introduced + 1 ?? 0),
+            Registered = (ulong)(value.Registered + 1 ?? 0),
             Copies = value.Copies.ToSchema(),
             Dropped = { value.Dropped.Select(ToSchema) },
             Unregistered = { value.Unregistered },
@@ -91,7 +91,7 @@ internal static partial class MetaCodec
             )
             {
                 IsRecovering = read.IsRecovering,
-                Introduced = read.Introduced == 0 ? null : read.Introduced.ToNumber() - 1,
+                Registered = read.Registered == 0 ? null : read.Registered.ToNumber() - 1,
                 Copies = RestoredCopyState.Of(read.Copies),
                 Dropped = [.. read.Dropped.Select(ToValue)],
                 Unregistered = [.. read.Unregistered],

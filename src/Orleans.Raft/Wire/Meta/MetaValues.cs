@@ -246,11 +246,11 @@ internal sealed record MetaRecord(
     public bool IsRecovering { get; init; }
 
     /// <summary>
-    /// The last opening in which this store introduced itself to the cluster, or was about to. 0 for none; null if
+    /// The last opening in which this store registered with the cluster, or was about to. 0 for none; null if
     /// unknown, as in directories of older releases. If the cluster knows a later opening, this directory is an earlier
     /// copy, however often it has been opened since (docs/safety/history.md#openings).
     /// </summary>
-    public long? Introduced { get; init; }
+    public long? Registered { get; init; }
 
     /// <summary>What is recorded about restored copies, of this directory and of others.</summary>
     public RestoredCopyState Copies { get; init; } = RestoredCopyState.None;

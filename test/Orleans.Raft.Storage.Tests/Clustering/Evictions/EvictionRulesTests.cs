@@ -132,17 +132,17 @@ public sealed class EvictionRulesTests
     [Fact]
     public void Silence_grows_only_while_this_silo_runs_and_hears_the_voters()
     {
-        Assert.Equal(Silent(3), Silent(2).After(30 * Second, 32 * Second, hasWitness: false, hearsVoters: true));
-        Assert.Equal(Silent(2), Silent(2).After(Second, 32 * Second, hasWitness: false, hearsVoters: false));
-        Assert.Equal(Silent(0), Silent(9).After(Second, TimeSpan.Zero, hasWitness: false, hearsVoters: true));
+        Assert.Equal(Silent(3), Silent(2).After(30 * Second, 32 * Second, hasIntermediary: false, hearsVoters: true));
+        Assert.Equal(Silent(2), Silent(2).After(Second, 32 * Second, hasIntermediary: false, hearsVoters: false));
+        Assert.Equal(Silent(0), Silent(9).After(Second, TimeSpan.Zero, hasIntermediary: false, hearsVoters: true));
     }
 
     [Fact]
     public void A_silo_is_not_suspected_while_another_silo_can_reach_it()
     {
-        Assert.Equal(Closed, Silent(0).After(Second, null, hasWitness: false, hearsVoters: true));
-        Assert.Equal(default, Closed.After(Second, null, hasWitness: true, hearsVoters: true));
-        Assert.False(default(SiloContact).After(Second, null, hasWitness: false, hearsVoters: true).WasClosed);
+        Assert.Equal(Closed, Silent(0).After(Second, null, hasIntermediary: false, hearsVoters: true));
+        Assert.Equal(default, Closed.After(Second, null, hasIntermediary: true, hearsVoters: true));
+        Assert.False(default(SiloContact).After(Second, null, hasIntermediary: false, hearsVoters: true).WasClosed);
     }
 
     [Fact]

@@ -68,7 +68,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_replacement_is_not_refused_where_the_newcomer_introduces_itself_at_the_same_time()
+    public async Task A_replacement_is_not_refused_where_the_newcomer_registers_at_the_same_time()
     {
         await _cluster.SeesAsync(
             "s1",
@@ -87,18 +87,18 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
             "it is reached"
         );
 
-        // The introduction is in the log, and not committed, when the replacement reads the catalog.
+        // The registration is in the log, and not committed, when the replacement reads the catalog.
         var gate = new TaskCompletionSource();
         _cluster.Stores.Hold(others[1], gate.Task);
         var last = silo.Record.Log.Reader.LastIndex;
         var binding = new SiloBinding(default, lost, newcomer.Store, newcomer.OpenCounter, newcomer.Process);
-        var introducing = silo.Control.TryProposeAsync(new MetaCommand.Announce(binding, former), _limit.Token);
-        await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last, "the introduction is proposed");
+        var registering = silo.Control.TryProposeAsync(new MetaCommand.Announce(binding, former), _limit.Token);
+        await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last, "the registration is proposed");
         var replacing = ReplaceAsync(leader, lost, lost);
         await Until.TrueAsync(() => silo.Record.Log.Reader.LastIndex > last + 1, "the replacement is proposed");
         gate.SetResult();
 
-        await Task.WhenAll(introducing, replacing);
+        await Task.WhenAll(registering, replacing);
         await VotesAsync(lost);
     }
 
@@ -285,7 +285,7 @@ public sealed class ReplaceVoterTests(ITestOutputHelper output) : IAsyncLifetime
         _cluster.Add("s4");
         _cluster.Add("s5");
         await _cluster.StartAsync("s4", Known("s2", "s3", "s4"));
-        await Until.TrueAsync(() => _cluster["s4"].Voter!.IsSpare, "s4 has introduced itself");
+        await Until.TrueAsync(() => _cluster["s4"].Voter!.IsSpare, "s4 has registered");
         _cluster.Stores.Hang("s4");
         var replacing = ReplaceAsync("s3", "s1", "s4");
         await _cluster.SeesAsync("s3", static view => view.Voters.Count == 4, "s4 has a place");

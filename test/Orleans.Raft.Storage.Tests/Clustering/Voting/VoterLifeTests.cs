@@ -95,7 +95,7 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
     {
         await _cluster.SeesAsync("s1", static view => view.Voters[3].OpenCounter == 1, "the start is logged");
         await _cluster.StopAsync("s3");
-        await PutBackAsync("s3", introduced: 0, opened: 5);
+        await PutBackAsync("s3", registered: 0, opened: 5);
         var copy = (Voter)(await _cluster.StartAsync("s3")).Voter!;
         await Until.TrueAsync(
             () => copy.Finding.Contains("an earlier copy", StringComparison.Ordinal),
@@ -106,7 +106,7 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.Equal(1, (await _cluster["s1"].Client.ReadAsync(true, default)).Voters[3].OpenCounter);
 
         // The other voters run on, and have heard the copy's higher opening.
-        await PutBackAsync("s3", introduced: 1, opened: 1);
+        await PutBackAsync("s3", registered: 1, opened: 1);
         await _cluster.StartAsync("s3");
         await _cluster.SeesAsync("s3", static view => view.Voters[3].OpenCounter == 2, "the original takes part");
     }
@@ -195,12 +195,12 @@ public sealed class VoterLifeTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     // What a copy of the directory remembers of its openings.
-    private async Task PutBackAsync(string name, long introduced, long opened)
+    private async Task PutBackAsync(string name, long registered, long opened)
     {
         await using var store = await _cluster.Stores.OpenAsync(new LogStoreSettings("", "", name), default);
         var record = new SiloRecord(name, store);
         await record.OpenAsync(default);
-        await record.WriteAsync(record.Value with { Introduced = introduced });
+        await record.WriteAsync(record.Value with { Registered = registered });
         _cluster.Stores.TurnBack(name, opened);
     }
 }

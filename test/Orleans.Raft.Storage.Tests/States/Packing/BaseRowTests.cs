@@ -80,14 +80,14 @@ public sealed class BaseRowTests : IAsyncLifetime
     [Fact]
     public void A_move_reads_the_whole_state_and_discards_both_rows()
     {
-        var answer = MigrationAnswer.Decode(
+        var answer = MoveAnswer.Decode(
             Id,
-            _group.Query(new MigrationMessage(MigrationMessageKind.Read, 0, default, Key).Encode())
+            _group.Query(new MoveMessage(MoveMessageKind.Read, 0, default, Key).Encode())
         );
         Assert.Equal(_text.Bytes, Open(RecordRow.Decode(answer.Parts[0].ToArray())));
-        var gate = new MigrationGate(MigrationStage.Discarding, 1, 1);
-        Apply(new MigrationMessage(MigrationMessageKind.Set, 0, gate, default).Encode());
-        Apply(new MigrationMessage(MigrationMessageKind.Sweep, 0, gate, new[] { MigrationRows.Records }).Encode());
+        var gate = new MoveGate(MoveStage.Discarding, 1, 1);
+        Apply(new MoveMessage(MoveMessageKind.Set, 0, gate, default).Encode());
+        Apply(new MoveMessage(MoveMessageKind.Sweep, 0, gate, new[] { MoveRows.Records }).Encode());
         Assert.Equal(0, Bases);
     }
 

@@ -18,7 +18,7 @@ public sealed class ControlReplicaRemovalTests
         []
     )
     {
-        Introduced = 7,
+        Registered = 7,
     };
 
     private readonly MemoryLogStore _disk = new();
@@ -53,8 +53,8 @@ public sealed class ControlReplicaRemovalTests
         Assert.Equal(Record.Replica, Assert.Single(_disk.GetRemovedReplicas(CatalogGroups.MetaId)));
         var kept = MetaCodec.ReadRecord((await _disk.OpenAsync(CatalogGroups.MetaId, CancellationToken.None)).Metadata);
         Assert.Equal(
-            (Record.Genesis.Incarnation, ReplicaId.None, Record.Introduced),
-            (kept.Genesis.Incarnation, kept.Replica, kept.Introduced)
+            (Record.Genesis.Incarnation, ReplicaId.None, Record.Registered),
+            (kept.Genesis.Incarnation, kept.Replica, kept.Registered)
         );
         Assert.Equal("orders", Assert.Single(kept.CreatedFamilies));
     }

@@ -48,22 +48,22 @@ public sealed class SenderGuardTests
     [InlineData(4L, null)]
     [InlineData(6L, null)]
     [InlineData(null, null)]
-    public void An_earlier_copy_is_not_heard_however_often_it_was_opened(long? introduced, string? why) =>
-        Check(why, Catalog, new ReplicaIncarnation(Store, 7, 1), Process, introduced: introduced);
+    public void An_earlier_copy_is_not_heard_however_often_it_was_opened(long? registered, string? why) =>
+        Check(why, Catalog, new ReplicaIncarnation(Store, 7, 1), Process, registered: registered);
 
     [Fact]
     public void A_directory_that_older_binaries_used_for_a_while_is_no_earlier_copy()
     {
-        // They introduced it in opening 4 and did not note that in it.
+        // They registered it in opening 4 and did not note that in it.
         var former = Catalog with
         {
-            Silos = [Catalog.Silos[0] with { FeatureLevel = FeatureLevels.RecordedIntroductions - 1 }],
+            Silos = [Catalog.Silos[0] with { FeatureLevel = FeatureLevels.RecordedRegistrations - 1 }],
         };
-        Check(null, former, new ReplicaIncarnation(Store, 5, 1), Process, introduced: 3);
+        Check(null, former, new ReplicaIncarnation(Store, 5, 1), Process, registered: 3);
     }
 
     [Fact]
-    public void Before_a_silo_has_introduced_itself_whoever_has_its_store_is_heard() =>
+    public void Before_a_silo_has_registered_whoever_has_its_store_is_heard() =>
         Check(null, Announced(0, default), new ReplicaIncarnation(Store, 1, 1), Process);
 
     private static void Check(
@@ -72,11 +72,11 @@ public sealed class SenderGuardTests
         ReplicaIncarnation life,
         Guid process,
         int replica = 3,
-        long? introduced = null
+        long? registered = null
     )
     {
         var item = new ChannelItem("g", 0, 1, new ReplicaId(replica), new ReplicaId(1), life, default);
-        var answer = SenderGuard.WhyRefused(catalog, Group, item, new PeerProcess(process, introduced));
+        var answer = SenderGuard.WhyRefused(catalog, Group, item, new PeerProcess(process, registered));
         if (why is null)
         {
             Assert.Null(answer);

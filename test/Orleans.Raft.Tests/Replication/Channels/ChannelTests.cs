@@ -324,13 +324,13 @@ public sealed class ChannelTests
     [InlineData(true)]
     public void A_lower_opening_than_the_last_one_is_admitted_only_where_that_was_a_refused_copy(bool wasCopy)
     {
-        var header = Channels.Settings(Channels.Here, "s1").Header with { FromIntroduced = 4 };
+        var header = Channels.Settings(Channels.Here, "s1").Header with { FromRegistered = 4 };
         var settings = Channels.Settings(Channels.There, "s2") with
         {
-            IsEarlierCopy = (_, _, introduced) => introduced < 4,
+            IsEarlierCopy = (_, _, registered) => registered < 4,
         };
         var receiver = new ChannelReceiver("s1", _receiver, _clock, settings);
-        Assert.True(receiver.Admits(header with { FromOpenCounter = 9, FromIntroduced = wasCopy ? 3 : 4 }));
+        Assert.True(receiver.Admits(header with { FromOpenCounter = 9, FromRegistered = wasCopy ? 3 : 4 }));
         Assert.Equal(wasCopy, receiver.Admits(header));
         Assert.False(receiver.Admits(header with { FromOpenCounter = 4 }));
     }

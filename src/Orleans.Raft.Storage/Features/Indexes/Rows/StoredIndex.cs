@@ -172,7 +172,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
             {
                 Unique = new()
                 {
-                    Round = unchecked(progress.Round + 1),
+                    Attempt = unchecked(progress.Attempt + 1),
                     RecoveredAt = progress.RecoveredAt,
                     Last = SlotMap.Count - 1,
                 },

@@ -5,11 +5,11 @@ namespace Orleans.Raft;
 /// <summary>What the code that lists the states of another grain storage gets from the silo.</summary>
 public sealed class RaftMoveContext
 {
-    internal RaftMoveContext(IServiceProvider services, string serviceId, ProviderMigration migration)
+    internal RaftMoveContext(IServiceProvider services, string serviceId, ProviderMove move)
     {
         Services = services;
         ServiceId = serviceId;
-        Migration = migration;
+        Move = move;
     }
 
     /// <summary>The silo's services.</summary>
@@ -23,7 +23,7 @@ public sealed class RaftMoveContext
     /// are included, because providers may share a table, and the move skips them. Those of generic grain classes are here
     /// only if they were declared with <see cref="RaftMove.WithState"/>.
     /// </summary>
-    public IReadOnlyList<RaftMovedState> States => Migration.Classes.All;
+    public IReadOnlyList<RaftMovedState> States => Move.Classes.All;
 
-    internal ProviderMigration Migration { get; }
+    internal ProviderMove Move { get; }
 }

@@ -33,16 +33,16 @@ internal readonly record struct ExpectedVersion(ExpectedVersionKind Kind, ulong 
     public static ExpectedVersion Any => new(ExpectedVersionKind.Any);
 
     /// <summary>What the other storage has for a state that is not pending.</summary>
-    public static ExpectedVersion Of(MigrationGate gate, GrainRecord? stored, MirroredVersion? mirrored) =>
+    public static ExpectedVersion Of(MoveGate gate, GrainRecord? stored, MirroredVersion? mirrored) =>
         stored is not { Exists: true } record ? new(ExpectedVersionKind.Absent)
         : mirrored is { } known && known.Version == record.Version ? new(ExpectedVersionKind.ETag, known.OtherETag)
-        : gate.Stage is MigrationStage.Copying && MigrationETags.IsCopy(record.Operation)
+        : gate.Stage is MoveStage.Copying && MoveETags.IsCopy(record.Operation)
             ? new(ExpectedVersionKind.ETag, record.Operation.Process)
         : Any;
 
     /// <summary>Storages differ in the ETags of cleared states, so only their absence counts.</summary>
     public static ExpectedVersion Of(NonRaftState row) =>
-        row.Exists ? new(ExpectedVersionKind.ETag, MigrationETags.HashOf(row.ETag)) : new(ExpectedVersionKind.Absent);
+        row.Exists ? new(ExpectedVersionKind.ETag, MoveETags.HashOf(row.ETag)) : new(ExpectedVersionKind.Absent);
 
     /// <summary>Decodes an expected version. Missing bytes count as zeros.</summary>
     public static ExpectedVersion Decode(ReadOnlyMemory<byte> bytes)

@@ -101,7 +101,7 @@ internal sealed class UniqueBuild(
     private UniqueProgress Begin(SlotRange owned) =>
         new()
         {
-            Round = (ulong)Platform.Current.Random.NextInt64(),
+            Attempt = (ulong)Platform.Current.Random.NextInt64(),
             RecoveredAt = groups.Indexes.RecoveredAt,
             First = owned.First,
             Last = owned.Last,
@@ -177,7 +177,7 @@ internal sealed class UniqueBuild(
         return new()
         {
             Stage = page.Next.IsEmpty && duplicates.Count == 0 ? Stage.Reserved : Stage.Reserving,
-            Round = progress.Round,
+            Attempt = progress.Attempt,
             RecoveredAt = progress.RecoveredAt,
             First = page.Slots.First,
             Last = page.Slots.Last,

@@ -27,7 +27,7 @@ internal ref struct StateWrite(
     public readonly RecordVersion Version => new(constants.Incarnation, position.Index, position.Offset);
 
     /// <summary>Whether the <see cref="IStateGate"/> watches the state.</summary>
-    public bool IsMigrating { get; init; }
+    public bool IsMoving { get; init; }
 
     /// <summary>Whether the state has a record, which may be that of a clear.</summary>
     public bool HasRecord { get; init; }
@@ -39,5 +39,5 @@ internal ref struct StateWrite(
     public ReadOnlyMemory<byte> IndexKeys { get; set; }
 
     /// <summary>Whether a record stays. A state that is moving keeps that of its clear, or it would be copied again.</summary>
-    public readonly bool LeavesRecord => Command.Kind is not GrainCommandKind.Delete || IsMigrating;
+    public readonly bool LeavesRecord => Command.Kind is not GrainCommandKind.Delete || IsMoving;
 }

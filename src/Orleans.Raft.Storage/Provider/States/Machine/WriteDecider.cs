@@ -37,13 +37,13 @@ internal sealed class WriteDecider(
 
         // A hint says that the ETag matches, so the record is read only if a feature needs it.
         var key = RecordRow.KeyOf(command.Key.Span);
-        var isMigrating = gate.IsMigrating(rows, command.Key.Span);
-        var hint = isMigrating || extension is { NeedsRecord: true } ? default : rows.HintFor(key);
+        var isMoving = gate.IsMoving(rows, command.Key.Span);
+        var hint = isMoving || extension is { NeedsRecord: true } ? default : rows.HintFor(key);
         var row = hint.IsNone ? rows.Get(key) : null;
         GrainRecord? stored = row is null ? null : RecordRow.Decode(row);
         var write = new StateWrite(rows, position, constants, in command, in stored)
         {
-            IsMigrating = isMigrating,
+            IsMoving = isMoving,
             HasRecord = row is not null || hint.HasRow,
             FormerIndexKeys = stored?.IndexKeys ?? hint.Excerpt,
         };
@@ -57,7 +57,7 @@ internal sealed class WriteDecider(
 
     private WriteRefusal? Check(in StateWrite write, bool isHinted, IWriteCheck? extension)
     {
-        if (write.IsMigrating && !gate.Admits(write))
+        if (write.IsMoving && !gate.Admits(write))
         {
             return new(GrainResult.Moved);
         }

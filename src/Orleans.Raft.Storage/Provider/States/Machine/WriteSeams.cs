@@ -6,7 +6,7 @@ namespace Orleans.Raft.Storage.States;
 internal interface IStateGate
 {
     /// <summary>Whether a state is moving. Each command for it then reads its record, and must pass <see cref="Admits"/>.</summary>
-    bool IsMigrating(IScannedRows rows, ReadOnlySpan<byte> key);
+    bool IsMoving(IScannedRows rows, ReadOnlySpan<byte> key);
 
     /// <summary>Whether the group takes a write of such a state.</summary>
     bool Admits(in StateWrite write);

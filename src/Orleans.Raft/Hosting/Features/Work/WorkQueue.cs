@@ -11,7 +11,7 @@ namespace Orleans.Raft.Hosting;
 /// </summary>
 /// <remarks>
 /// <para>
-/// At an interval, a <b>round</b> creates the <see cref="GroupTask"/>s of the groups that the silo has come to lead, drops
+/// At an interval, a round creates the <see cref="GroupTask"/>s of the groups that the silo has come to lead, drops
 /// those of the others, and starts the tasks that are due. It waits for none of them. A started task makes a <b>run</b>:
 /// steps, until one has no more to do or the leadership is gone. Progress is stored in the groups, so the next leader
 /// continues. A step looks at the local rows first, so an idle group gets no message and keeps sleeping.

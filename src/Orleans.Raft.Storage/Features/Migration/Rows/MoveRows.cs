@@ -12,7 +12,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// because the other storage lacks their last change; the version that was <b>mirrored</b> there last; and the states
 /// that were copied for a grain and are still <b>unlisted</b>.
 /// </summary>
-internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLayout layout, IndexRows indexes)
+internal sealed class MoveRows(StoredGroupConstants storedConstants, IRowLayout layout, IndexRows indexes)
     : IMessageHandler,
         IStateGate,
         IWriteEffect
@@ -25,26 +25,26 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
     private const int PageBytes = 4 << 20;
     private const int TwoVersions = 2 * ExpectedVersion.Size;
 
-    private static readonly byte[] GateKey = [StoredTags.StateRows.MigrationGate];
+    private static readonly byte[] GateKey = [StoredTags.StateRows.MoveGate];
     private static readonly byte[] Present = [1];
 
     // The gate as of the commands so far. It is first read when the group owns slots, so no page of a split changes it.
     private volatile KnownGate? _applied;
 
     public static RowKind[] RowKinds { get; } =
-    [RowKind.Shared(StoredTags.StateRows.MigrationGate), new(Pending), new(Mirrored), new(Unlisted)];
+    [RowKind.Shared(StoredTags.StateRows.MoveGate), new(Pending), new(Mirrored), new(Unlisted)];
 
     private static int PageRows => Platform.Current.Limit(512);
 
-    public bool IsMigrating(IScannedRows rows, ReadOnlySpan<byte> key) =>
-        For(GateOf(rows), key).Stage is not MigrationStage.Open;
+    public bool IsMoving(IScannedRows rows, ReadOnlySpan<byte> key) =>
+        For(GateOf(rows), key).Stage is not MoveStage.Open;
 
     public bool Admits(in StateWrite write) => !GateOf(write.Rows).Refuses(write.Stored);
 
     /// <summary>Leaves a state pending that is moving.</summary>
     public void Commit(ref StateWrite write)
     {
-        if (write.IsMigrating)
+        if (write.IsMoving)
         {
             RecordChange(write.Rows, GateOf(write.Rows), write.Command.Key.Span, write.Stored);
         }
@@ -57,15 +57,15 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
     }
 
     public byte[] Apply(IScannedRows rows, CommandPosition position, ReadOnlyMemory<byte> command) =>
-        Apply(rows, position, storedConstants.Of(rows), MigrationMessage.Decode(command)).Encode();
+        Apply(rows, position, storedConstants.Of(rows), MoveMessage.Decode(command)).Encode();
 
     public byte[] Query(GenerationRows rows, ReadOnlyMemory<byte> query) =>
-        rows.AtOneMoment(now => Query(now, storedConstants.Of(now), MigrationMessage.Decode(query))).Encode();
+        rows.AtOneMoment(now => Query(now, storedConstants.Of(now), MoveMessage.Decode(query))).Encode();
 
     public QueryScope ReachOf(ReadOnlyMemory<byte> query) =>
-        MigrationMessage.Decode(query).Kind is MigrationMessageKind.Read ? QueryScope.Ranges : QueryScope.Page;
+        MoveMessage.Decode(query).Kind is MoveMessageKind.Read ? QueryScope.Ranges : QueryScope.Page;
 
-    private static void RecordChange(IScannedRows rows, MigrationGate gate, ReadOnlySpan<byte> key, GrainRecord? stored)
+    private static void RecordChange(IScannedRows rows, MoveGate gate, ReadOnlySpan<byte> key, GrainRecord? stored)
     {
         if (!gate.IsWatched)
         {
@@ -77,7 +77,7 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
         }
     }
 
-    private (MigrationGate Gate, GrainRecord? Record) Find(GenerationRows rows, ReadOnlyMemory<byte> key)
+    private (MoveGate Gate, GrainRecord? Record) Find(GenerationRows rows, ReadOnlyMemory<byte> key)
     {
         var record = RecordRow.Find(rows, RecordRow.KeyOf(key.Span));
         if (_applied is { Gate.Epoch: 0 } known && known.Generation == rows.Generation)
@@ -86,20 +86,20 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
         }
 
         // The record may have been read before a move changed the gate.
-        var gate = MigrationGate.Decode(rows.Get(GateKey));
-        return gate.Epoch == 0 || (gate.Stage is MigrationStage.Open && record is not null)
+        var gate = MoveGate.Decode(rows.Get(GateKey));
+        return gate.Epoch == 0 || (gate.Stage is MoveStage.Open && record is not null)
             ? (gate, record)
             : FindAtOneMoment(rows, key);
     }
 
-    private MigrationAnswer Apply(
+    private MoveAnswer Apply(
         IScannedRows rows,
         CommandPosition position,
         GroupConstants constants,
-        in MigrationMessage message
+        in MoveMessage message
     )
     {
-        if (!Enum.IsDefined(message.Kind) || message.Kind is MigrationMessageKind.Read or MigrationMessageKind.Keys)
+        if (!Enum.IsDefined(message.Kind) || message.Kind is MoveMessageKind.Read or MoveMessageKind.Keys)
         {
             throw new NotSupportedException(
                 $"The command at {position} is for a move, and only a later release knows it. Upgrade this silo."
@@ -108,37 +108,36 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
 
         if (!constants.Owns(message.Slot))
         {
-            return MigrationAnswer.NotOwned;
+            return MoveAnswer.NotOwned;
         }
 
         var gate = GateOf(rows);
         var isAllowed = message.Kind switch
         {
-            MigrationMessageKind.Set => message.Gate.Epoch >= gate.Epoch,
-            MigrationMessageKind.Sweep => message.Gate == gate,
-            MigrationMessageKind.SetExpected => gate.FirstEpoch == message.Gate.FirstEpoch
+            MoveMessageKind.Set => message.Gate.Epoch >= gate.Epoch,
+            MoveMessageKind.Sweep => message.Gate == gate,
+            MoveMessageKind.SetExpected => gate.FirstEpoch == message.Gate.FirstEpoch
                 && MaySetExpected(rows, gate, message.Body),
-            MigrationMessageKind.Mirrored
-            or MigrationMessageKind.MirroredReservation
-            or MigrationMessageKind.CountInsert => gate.Stage is not (MigrationStage.Open or MigrationStage.Discarding)
+            MoveMessageKind.Mirrored or MoveMessageKind.MirroredReservation or MoveMessageKind.CountInsert => gate.Stage
+                is not (MoveStage.Open or MoveStage.Discarding)
                 && IsCurrent(rows, message),
-            _ => gate.Stage is MigrationStage.Copying && gate.FirstEpoch == message.Gate.FirstEpoch,
+            _ => gate.Stage is MoveStage.Copying && gate.FirstEpoch == message.Gate.FirstEpoch,
         };
         var next = isAllowed ? Change(rows, position, constants, message) : default;
         var result = isAllowed ? GrainResult.Written : GrainResult.Moved;
         return new(result, constants.Slots[^1].Last, GateOf(rows), [next]);
     }
 
-    private MigrationAnswer Query(GenerationRows rows, GroupConstants constants, in MigrationMessage message)
+    private MoveAnswer Query(GenerationRows rows, GroupConstants constants, in MoveMessage message)
     {
-        if (message.Slot == MigrationMessage.AnySlot ? constants.Slots.IsEmpty : !constants.Owns(message.Slot))
+        if (message.Slot == MoveMessage.AnySlot ? constants.Slots.IsEmpty : !constants.Owns(message.Slot))
         {
-            return MigrationAnswer.NotOwned;
+            return MoveAnswer.NotOwned;
         }
 
         var body = message.Body;
         var parts = new List<ReadOnlyMemory<byte>>();
-        if (message.Kind is MigrationMessageKind.Read)
+        if (message.Kind is MoveMessageKind.Read)
         {
             foreach (var table in (ReadOnlySpan<byte>)[Records, Pending, Mirrored, Unlisted])
             {
@@ -167,7 +166,7 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
             }
         }
 
-        return new(GrainResult.Read, constants.Slots[^1].Last, MigrationGate.Decode(rows.Get(GateKey)), parts);
+        return new(GrainResult.Read, constants.Slots[^1].Last, MoveGate.Decode(rows.Get(GateKey)), parts);
     }
 
     private static byte[] EndOfTable(ReadOnlyMemory<byte> key) => [(byte)(key.Span[0] + 1)];
@@ -176,37 +175,36 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
     private static bool IsState(ReadOnlySpan<byte> key) =>
         RecordKey.TryParse(key, out var grain, out _) && !FamilyMetadata.IsMetadata(grain);
 
-    private static MigrationGate For(MigrationGate gate, ReadOnlySpan<byte> key) =>
-        gate.Stage is MigrationStage.Open || IsState(key) ? gate : default;
+    private static MoveGate For(MoveGate gate, ReadOnlySpan<byte> key) =>
+        gate.Stage is MoveStage.Open || IsState(key) ? gate : default;
 
-    private static (MigrationGate, GrainRecord?) FindAtOneMoment(GenerationRows rows, ReadOnlyMemory<byte> key) =>
+    private static (MoveGate, GrainRecord?) FindAtOneMoment(GenerationRows rows, ReadOnlyMemory<byte> key) =>
         rows.AtOneMoment(now =>
-            (For(MigrationGate.Decode(now.Get(GateKey)), key.Span), RecordRow.Find(now, RecordRow.KeyOf(key.Span)))
+            (For(MoveGate.Decode(now.Get(GateKey)), key.Span), RecordRow.Find(now, RecordRow.KeyOf(key.Span)))
         );
 
     private static MirroredVersion MirroredOf(IScannedRows rows, ReadOnlySpan<byte> key) =>
         rows.Get([Mirrored, .. key]) is { } row ? MirroredVersion.Decode(row) : default;
 
     // A mirror's command counts only if no other mirror has begun or ended an insert of the state since its own reading.
-    private static bool IsCurrent(IScannedRows rows, in MigrationMessage message)
+    private static bool IsCurrent(IScannedRows rows, in MoveMessage message)
     {
-        var body =
-            message.Kind is MigrationMessageKind.MirroredReservation ? message.Body[TwoVersions..] : message.Body;
+        var body = message.Kind is MoveMessageKind.MirroredReservation ? message.Body[TwoVersions..] : message.Body;
         var key = body.Span[MirroredVersion.Size..];
         return MirroredOf(rows, key).Inserts == MirroredVersion.Decode(body).Inserts
-            && (message.Kind is not MigrationMessageKind.CountInsert || rows.Get([Pending, .. key]) is not null);
+            && (message.Kind is not MoveMessageKind.CountInsert || rows.Get([Pending, .. key]) is not null);
     }
 
     private static ExpectedVersion ExpectedVersionOf(IScannedRows rows, ReadOnlySpan<byte> key) =>
         ExpectedVersion.Decode(rows.Get([Pending, .. key]));
 
     // No state becomes pending behind a closed gate, since the other storage may be taking over.
-    private static bool MaySetExpected(IScannedRows rows, MigrationGate gate, ReadOnlyMemory<byte> body) =>
+    private static bool MaySetExpected(IScannedRows rows, MoveGate gate, ReadOnlyMemory<byte> body) =>
         ExpectedVersionOf(rows, body.Span[TwoVersions..]) is var pendingVersion
         && pendingVersion == ExpectedVersion.Decode(body)
         && (
             pendingVersion.Kind is not ExpectedVersionKind.None
-            || gate.Stage is MigrationStage.Copying or MigrationStage.Mirroring
+            || gate.Stage is MoveStage.Copying or MoveStage.Mirroring
         );
 
     // After a later reservation the row may change again, so the state stays pending.
@@ -249,11 +247,11 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
     private bool IsMoved(GroupConstants constants, byte[] rowKey) =>
         IsState(rowKey.AsSpan(1)) && constants.Owns((ushort)layout.SlotOf(rowKey));
 
-    private MigrationGate GateOf(IScannedRows rows)
+    private MoveGate GateOf(IScannedRows rows)
     {
         if (_applied is not { } known || known.Generation != rows.Generation)
         {
-            _applied = known = new(rows.Generation, MigrationGate.Decode(rows.Get(GateKey)));
+            _applied = known = new(rows.Generation, MoveGate.Decode(rows.Get(GateKey)));
         }
 
         return known.Gate;
@@ -264,31 +262,31 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
         IScannedRows rows,
         CommandPosition position,
         GroupConstants constants,
-        in MigrationMessage message
+        in MoveMessage message
     )
     {
         switch (message.Kind)
         {
-            case MigrationMessageKind.Set:
+            case MoveMessageKind.Set:
                 _applied = new(rows.Generation, message.Gate);
                 rows.Put(GateKey, message.Gate.Encode());
                 return default;
-            case MigrationMessageKind.Mirrored:
+            case MoveMessageKind.Mirrored:
                 Acknowledge(rows, message.Body);
                 return default;
-            case MigrationMessageKind.MirroredReservation:
+            case MoveMessageKind.MirroredReservation:
                 EndReservation(rows, message.Body);
                 return default;
-            case MigrationMessageKind.SetExpected:
+            case MoveMessageKind.SetExpected:
                 rows.Put(
                     [Pending, .. message.Body.Span[TwoVersions..]],
                     message.Body[ExpectedVersion.Size..TwoVersions].ToArray()
                 );
                 return default;
-            case MigrationMessageKind.CountInsert:
+            case MoveMessageKind.CountInsert:
                 CountInsert(rows, message.Body.Span[MirroredVersion.Size..]);
                 return default;
-            case MigrationMessageKind.Sweep:
+            case MoveMessageKind.Sweep:
                 var page = rows.Scan(message.Body, EndOfTable(message.Body), PageRows, PageBytes);
                 foreach (var row in page.Where(row => IsMoved(constants, row.Key)))
                 {
@@ -299,7 +297,7 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
             default:
                 if (GrainCommand.TryDecode(message.Body, out var command))
                 {
-                    Copy(rows, position, constants, command, message.Kind is MigrationMessageKind.CopyListed);
+                    Copy(rows, position, constants, command, message.Kind is MoveMessageKind.CopyListed);
                 }
 
                 return default;
@@ -338,15 +336,15 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
         }
     }
 
-    private void Sweep(IScannedRows rows, GroupConstants constants, MigrationStage stage, StateRow row)
+    private void Sweep(IScannedRows rows, GroupConstants constants, MoveStage stage, StateRow row)
     {
         var key = row.Key.AsMemory(1);
         switch (stage, row.Key[0])
         {
-            case (MigrationStage.Mirroring or MigrationStage.Copying, Records):
+            case (MoveStage.Mirroring or MoveStage.Copying, Records):
                 rows.Put([Pending, .. key.Span], Present);
                 break;
-            case (MigrationStage.Discarding, Records):
+            case (MoveStage.Discarding, Records):
                 var slot = (ushort)layout.SlotOf(row.Key);
                 var delete = new GrainCommand(GrainCommandKind.Delete, slot, 0, default, default, key, 0, default);
                 indexes.Apply(rows, constants, delete, RecordRow.Decode(row.Value).IndexKeys);
@@ -355,15 +353,15 @@ internal sealed class MigrationRows(StoredGroupConstants storedConstants, IRowLa
                 break;
 
             // A grain that has been idle since an earlier move may still have this version's ETag.
-            case (MigrationStage.Open, Mirrored)
+            case (MoveStage.Open, Mirrored)
                 when rows.Get(RecordRow.KeyOf(key.Span)) is not { } record
-                    || MigrationETags.IsCopy(RecordRow.Decode(record).Operation):
+                    || MoveETags.IsCopy(RecordRow.Decode(record).Operation):
                 break;
-            case (MigrationStage.Open, Pending or Mirrored or Unlisted) or (MigrationStage.Discarding, Unlisted):
+            case (MoveStage.Open, Pending or Mirrored or Unlisted) or (MoveStage.Discarding, Unlisted):
                 rows.Delete(row);
                 break;
         }
     }
 
-    private sealed record KnownGate(long Generation, MigrationGate Gate);
+    private sealed record KnownGate(long Generation, MoveGate Gate);
 }

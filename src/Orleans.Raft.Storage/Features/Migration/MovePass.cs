@@ -4,13 +4,13 @@ using Orleans.Raft.Storage.Backup;
 namespace Orleans.Raft.Storage.Migration;
 
 /// <summary>What one state adds to a <see cref="RaftMoveReport"/>.</summary>
-internal readonly record struct MigrationOutcome(int States, int Bytes = 0, int AbsentStates = 0, int PendingStates = 0)
+internal readonly record struct MoveOutcome(int States, int Bytes = 0, int AbsentStates = 0, int PendingStates = 0)
 {
-    public static MigrationOutcome Uncounted => default;
+    public static MoveOutcome Uncounted => default;
 
-    public static MigrationOutcome Absent => new(0, AbsentStates: 1);
+    public static MoveOutcome Absent => new(0, AbsentStates: 1);
 
-    public static MigrationOutcome Pending => new(0, PendingStates: 1);
+    public static MoveOutcome Pending => new(0, PendingStates: 1);
 
     /// <summary>Whether the copy has found the state in Raft already.</summary>
     public bool HadRecord { get; init; }
@@ -18,11 +18,11 @@ internal readonly record struct MigrationOutcome(int States, int Bytes = 0, int 
     /// <summary>1 for a listed state that another provider serves.</summary>
     public int SkippedStates { get; init; }
 
-    public static MigrationOutcome Present(int bytes) => new(1, bytes);
+    public static MoveOutcome Present(int bytes) => new(1, bytes);
 }
 
 /// <summary>Does something with many states at once, and counts the results. A state that fails does not end it.</summary>
-internal sealed class MigrationPass(ProviderMigration migration, IProgress<RaftMoveReport>? progress = null)
+internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? progress = null)
 {
     public const int DefaultParallelism = 32;
     public const int MaxProblems = 20;
@@ -37,14 +37,10 @@ internal sealed class MigrationPass(ProviderMigration migration, IProgress<RaftM
     private readonly Lock _gate = new();
     private readonly Dictionary<string, long> _causes = [];
     private readonly HashSet<UInt128> _failed = [];
-    private readonly OtherProviders _providers = new(migration);
+    private readonly OtherProviders _providers = new(move);
     private volatile RaftMoveReport _report = new();
 
-    public delegate Task<MigrationOutcome> Visitor(
-        RaftStateId id,
-        StateClass type,
-        CancellationToken cancellationToken
-    );
+    public delegate Task<MoveOutcome> Visitor(RaftStateId id, StateClass type, CancellationToken cancellationToken);
 
     public RaftMoveReport Report => _report;
 
@@ -70,7 +66,7 @@ internal sealed class MigrationPass(ProviderMigration migration, IProgress<RaftM
 
     /// <summary>Visits the states of the application's listing, except those of other providers.</summary>
     public Task VisitListedAsync(Visitor visit, CancellationToken cancellationToken) =>
-        VisitListedAsync(migration.ListAsync(cancellationToken), visit, cancellationToken);
+        VisitListedAsync(move.ListAsync(cancellationToken), visit, cancellationToken);
 
     /// <summary>Visits states of the other storage, except those of other providers.</summary>
     public Task VisitListedAsync(
@@ -139,10 +135,10 @@ internal sealed class MigrationPass(ProviderMigration migration, IProgress<RaftM
             return ImportOutcome.Kept;
         }
 
-        async Task<MigrationOutcome> ChooseAsync(RaftStateId id, CancellationToken token) =>
+        async Task<MoveOutcome> ChooseAsync(RaftStateId id, CancellationToken token) =>
             isListed && !await _providers.IsOwnAsync(id, token) ? new(0) { SkippedStates = 1 }
-            : migration.Classes.IsKnown(id) ? await visit(id, migration.Classes.Find(id).Class, token)
-            : await new UnneededRecords(migration).RequireAsync(id, ReleasesUnneeded, token);
+            : move.Classes.IsKnown(id) ? await visit(id, move.Classes.Find(id).Class, token)
+            : await new UnneededRecords(move).RequireAsync(id, ReleasesUnneeded, token);
     }
 
     private bool IsNewFailure(RaftStateId id)
@@ -153,7 +149,7 @@ internal sealed class MigrationPass(ProviderMigration migration, IProgress<RaftM
         }
     }
 
-    private async Task<MigrationOutcome> RetryAsync(Func<Task<MigrationOutcome>> visit, CancellationToken token)
+    private async Task<MoveOutcome> RetryAsync(Func<Task<MoveOutcome>> visit, CancellationToken token)
     {
         for (var attempt = 1; ; attempt++)
         {
@@ -167,12 +163,12 @@ internal sealed class MigrationPass(ProviderMigration migration, IProgress<RaftM
                     && _report.Failed < MaxRetriedFailures
                 )
             {
-                await Task.Delay(Pauses.After(attempt - 1), migration.Time, token);
+                await Task.Delay(Pauses.After(attempt - 1), move.Time, token);
             }
         }
     }
 
-    private void Add(MigrationOutcome visit) =>
+    private void Add(MoveOutcome visit) =>
         Update(all =>
             all with
             {

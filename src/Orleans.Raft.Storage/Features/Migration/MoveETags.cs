@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// (docs/safety/moves.md#move-etags). The operation of a copy has the hash of its source's ETag in place of a process,
 /// and the number 0. A grain that reads a copy gets that operation as a part of its ETag.
 /// </summary>
-internal static class MigrationETags
+internal static class MoveETags
 {
     public static ulong HashOf(string? otherETag) => XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(otherETag ?? ""));
 

@@ -12,7 +12,7 @@ namespace Orleans.Raft.Cluster.Tests.Provider;
 /// <summary>The steps in docs/migration.md move states from Redis and back, and refuse what would lose data.</summary>
 [Trait("Pace", "Light")]
 [Trait("Verdict", "Safety")]
-public sealed class RedisMigrationTests
+public sealed class RedisMoveTests
 {
     [SkippableFact]
     public async Task States_move_in_and_back_with_their_writes_and_clears_and_mistakes_are_refused()
@@ -45,11 +45,11 @@ public sealed class RedisMigrationTests
 
         var wallet = GrainId.Create("wallet", "a");
         await move.Old.WriteStateAsync("w", wallet, new GrainState<Wallet>(new() { Credit = 99.5m }));
-        await RefusedAsync<RaftException>("RedisMigrationTests.Wallet.Credit.", () =>
+        await RefusedAsync<RaftException>("RedisMoveTests.Wallet.Credit.", () =>
             move.States.ImportAsync<Wallet>(move.Old, "w", new[] { wallet }.ToAsyncEnumerable())
         );
         await move.Raft.WriteStateAsync("w", wallet, new GrainState<Wallet>(new() { Pin = 1234 }));
-        await RefusedAsync<RaftException>("RedisMigrationTests.Wallet.Pin.", () =>
+        await RefusedAsync<RaftException>("RedisMoveTests.Wallet.Pin.", () =>
             move.States.ExportToAsync<Wallet>(move.Old, wallet.Type, "w", AsyncEnumerable.Empty<GrainId>())
         );
     }

@@ -3,7 +3,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// <summary>
 /// The members of <c>RaftGrainStorageOptions</c> that concern moves. A service whose key is the storage's name.
 /// </summary>
-internal interface IMigrationOptions
+internal interface IMoveOptions
 {
     RaftMove? Move { get; }
 

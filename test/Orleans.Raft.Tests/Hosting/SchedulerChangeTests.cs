@@ -5,11 +5,11 @@ using Xunit;
 namespace Orleans.Raft.Tests.Hosting;
 
 /// <summary>
-/// An attacker's schedules: grains adopt replicas, give them back, are deactivated while their scheduler hangs with
+/// An attacker's schedules: grains attach replicas, detach them, are deactivated while their scheduler hangs with
 /// work in it; silos stop and start again with such a replica still alive; leadership is handed over meanwhile. No
 /// acknowledged write is lost, none is applied twice, no read is stale, no group stays without an owner.
 /// </summary>
-public sealed class AdoptionTests
+public sealed class SchedulerChangeTests
 {
     [Fact]
     public void Replicas_that_change_hands_at_any_moment_lose_nothing_and_read_nothing_stale()
@@ -59,7 +59,7 @@ public sealed class AdoptionTests
             switch (what)
             {
                 case 0:
-                    // A grain adopts it, perhaps a second activation of the same grain.
+                    // A grain attaches it, perhaps a second activation of the same grain.
                     _grains[silo]?.Release();
                     _grains[silo] = new HangingScheduler(_cluster.Endpoint);
                     replica.MoveTo(_grains[silo]!);

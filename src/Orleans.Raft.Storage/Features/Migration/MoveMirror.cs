@@ -10,7 +10,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// pending states of all these groups, and the next one begins after a rest. So a state that changes often is written once
 /// in each pass.
 /// </summary>
-internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(of.Host, of.Logger, Rules)
+internal sealed partial class MoveMirror(ProviderMove of) : WorkQueue(of.Host, of.Logger, Rules)
 {
     // While calls wait for the way back, nothing competes with the mirror.
     private const int ReturningParallelism = 128;
@@ -30,7 +30,7 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
     private static readonly TimeSpan LongestRest = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan LongestDuringCopy = TimeSpan.FromSeconds(15);
 
-    private readonly ProviderMigration _migration = of;
+    private readonly ProviderMove _move = of;
     private volatile IReadOnlyList<RaftMoveProblem> _problems = [];
     private volatile bool _isStuck;
     private volatile bool _isWanted;
@@ -49,37 +49,35 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
     /// <summary>Ends or omits one rest, unless it follows a failure.</summary>
     public void Hurry() => _isWanted = true;
 
-    protected override bool Covers(RaftGroupId group) =>
-        group.Name == _migration.Provider && IsMirrored(_migration.State);
+    protected override bool Covers(RaftGroupId group) => group.Name == _move.Provider && IsMirrored(_move.State);
 
     protected override GroupTask[] CreateTasks(LocalReplica replica) => [new GroupMirror(this, replica)];
 
     protected override ValueTask<bool> BeginRoundAsync(CancellationToken cancellationToken) =>
-        new(Runs.IsCompleted && TryBeginPass(_migration.State));
+        new(Runs.IsCompleted && TryBeginPass(_move.State));
 
-    private static bool IsMirrored(MigrationState state) =>
-        state.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning;
+    private static bool IsMirrored(MoveState state) => state.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning;
 
-    private bool TryBeginPass(MigrationState state)
+    private bool TryBeginPass(MoveState state)
     {
         if (!IsMirrored(state))
         {
             _pass = null;
             Fail([]);
-            _migration.Inserts.EndRound();
+            _move.Inserts.EndRound();
             return false;
         }
 
         if (_pass is { } last)
         {
-            var rest = _rest ??= Deadline.After(End(last), _migration.Time);
+            var rest = _rest ??= Deadline.After(End(last), _move.Time);
             if (!rest.HasPassed && state == last.State && !(_isWanted && _problems.Count == 0))
             {
                 return false;
             }
         }
 
-        _pass = new Pass(_migration, state, _isWanted);
+        _pass = new Pass(_move, state, _isWanted);
         _rest = null;
         _isWanted = false;
         return true;
@@ -89,23 +87,22 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
     private TimeSpan End(Pass pass)
     {
         Fail(pass.Failure is { } failure ? [new(null, failure.Message)] : pass.Visits.Report.Problems);
-        if (pass.Failure is null && _migration.State.Phase == pass.State.Phase)
+        if (pass.Failure is null && _move.State.Phase == pass.State.Phase)
         {
-            _migration.Inserts.EndRound();
+            _move.Inserts.EndRound();
         }
 
         return pass.State.Phase is RaftMovePhase.Returning ? TimeSpan.Zero
             : _problems.Count > 0 ? RestAfterFailure
             : WorkPause.After(
-                _migration.Time.GetElapsedTime(pass.Began),
+                _move.Time.GetElapsedTime(pass.Began),
                 Rest,
                 pass.IsCopying ? LongestDuringCopy : LongestRest
             );
     }
 
     // A pass ends with its phase, and when the other storage does not answer at all.
-    private bool IsCurrent(Pass pass) =>
-        _migration.State.Phase == pass.State.Phase && pass.Failure is not RaftBusyException;
+    private bool IsCurrent(Pass pass) => _move.State.Phase == pass.State.Phase && pass.Failure is not RaftBusyException;
 
     // Only a stop cancels a write, since a switch waits until the other storage has no open calls.
     private Task VisitAsync(Pass pass, RaftStateId[] states)
@@ -116,21 +113,21 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
         {
             foreach (var id in states.TakeWhile(_ => IsCurrent(pass)))
             {
-                await _migration.Other.RequireOfMigrationAsync((ulong)pass.State.FirstEpoch, token);
+                await _move.Other.RequireOfMoveAsync((ulong)pass.State.FirstEpoch, token);
                 yield return id;
             }
         }
 
-        async Task<MigrationOutcome> MirrorAsync(RaftStateId id, StateClass type, CancellationToken token)
+        async Task<MoveOutcome> MirrorAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
             await pass.Lanes.WaitAsync(token);
             try
             {
-                var since = _migration.Time.GetTimestamp();
-                var outcome = IsCurrent(pass) ? await WriteAsync(pass, id, type, token) : MigrationOutcome.Uncounted;
-                await _migration.RestAsync(
+                var since = _move.Time.GetTimestamp();
+                var outcome = IsCurrent(pass) ? await WriteAsync(pass, id, type, token) : MoveOutcome.Uncounted;
+                await _move.RestAsync(
                     since,
-                    () => pass.Yielding.HasPassed || _isWanted || _migration.State != pass.State,
+                    () => pass.Yielding.HasPassed || _isWanted || _move.State != pass.State,
                     token
                 );
                 return outcome;
@@ -142,18 +139,18 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
         }
     }
 
-    private async Task<MigrationOutcome> WriteAsync(Pass pass, RaftStateId id, StateClass type, CancellationToken token)
+    private async Task<MoveOutcome> WriteAsync(Pass pass, RaftStateId id, StateClass type, CancellationToken token)
     {
         // Again, because the state may have waited for its lane.
-        await _migration.Other.RequireOfMigrationAsync((ulong)pass.State.FirstEpoch, token);
-        _migration.CountOpenCalls(1);
+        await _move.Other.RequireOfMoveAsync((ulong)pass.State.FirstEpoch, token);
+        _move.CountOpenCalls(1);
         try
         {
-            return await _migration.Transfer.MirrorAsync(id, type, token);
+            return await _move.Transfer.MirrorAsync(id, type, token);
         }
         finally
         {
-            _migration.CountOpenCalls(-1);
+            _move.CountOpenCalls(-1);
         }
     }
 
@@ -161,18 +158,12 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
     {
         if (problems is [var first, ..] && _problems.Count == 0)
         {
-            LogBehind(
-                _migration.Logger,
-                _migration.Other.Name,
-                _migration.Provider,
-                first.State ?? "all",
-                first.Reason
-            );
-            _failingSince = _migration.Time.GetTimestamp();
+            LogBehind(_move.Logger, _move.Other.Name, _move.Provider, first.State ?? "all", first.Reason);
+            _failingSince = _move.Time.GetTimestamp();
         }
 
         _problems = problems;
-        _isStuck = problems.Count > 0 && _migration.Time.GetElapsedTime(_failingSince) >= ProviderMigration.StuckLimit;
+        _isStuck = problems.Count > 0 && _move.Time.GetElapsedTime(_failingSince) >= ProviderMove.StuckLimit;
     }
 
     [LoggerMessage(
@@ -185,24 +176,23 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
     /// <summary>What the groups share in one pass.</summary>
     private sealed class Pass
     {
-        public Pass(ProviderMigration migration, MigrationState state, bool isWanted)
+        public Pass(ProviderMove move, MoveState state, bool isWanted)
         {
             State = state;
-            Began = migration.Time.GetTimestamp();
-            Yielding = Deadline.After(IsCopying && !isWanted ? LongestDuringCopy : TimeSpan.Zero, migration.Time);
-            var lanes =
-                state.Phase is RaftMovePhase.Returning ? ReturningParallelism : MigrationPass.DefaultParallelism;
-            Visits = new(migration) { Parallelism = lanes, ReleasesUnneeded = true };
+            Began = move.Time.GetTimestamp();
+            Yielding = Deadline.After(IsCopying && !isWanted ? LongestDuringCopy : TimeSpan.Zero, move.Time);
+            var lanes = state.Phase is RaftMovePhase.Returning ? ReturningParallelism : MovePass.DefaultParallelism;
+            Visits = new(move) { Parallelism = lanes, ReleasesUnneeded = true };
             Lanes = new(lanes);
         }
 
-        public MigrationState State { get; }
+        public MoveState State { get; }
 
         public long Began { get; }
 
         public Deadline Yielding { get; }
 
-        public MigrationPass Visits { get; }
+        public MovePass Visits { get; }
 
         /// <summary>Limits the states that are being written, of all groups together.</summary>
         public SemaphoreSlim Lanes { get; }
@@ -213,7 +203,7 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
         public bool IsCopying => State is { Phase: RaftMovePhase.Moving, IsOutward: false, Copied: null };
     }
 
-    private sealed class GroupMirror(MigrationMirror mirror, LocalReplica replica) : GroupTask(replica)
+    private sealed class GroupMirror(MoveMirror mirror, LocalReplica replica) : GroupTask(replica)
     {
         private Pass? _pass;
 
@@ -228,19 +218,14 @@ internal sealed partial class MigrationMirror(ProviderMigration of) : WorkQueue(
             {
                 _pass = pass;
                 _chunks = [];
-                _next = (byte[])[MigrationRows.Pending];
+                _next = (byte[])[MoveRows.Pending];
             }
 
             if (_chunks.Count == 0)
             {
-                var query = new MigrationMessage(
-                    MigrationMessageKind.Keys,
-                    MigrationMessage.AnySlot,
-                    default,
-                    _next
-                ).Encode();
-                var page = MigrationAnswer.Decode(Replica.Group, await Replica.QueryAsync(query, cancellationToken));
-                _chunks = new(MigrationGroups.StatesIn(page).Chunk(pass.Visits.Parallelism));
+                var query = new MoveMessage(MoveMessageKind.Keys, MoveMessage.AnySlot, default, _next).Encode();
+                var page = MoveAnswer.Decode(Replica.Group, await Replica.QueryAsync(query, cancellationToken));
+                _chunks = new(MoveGroups.StatesIn(page).Chunk(pass.Visits.Parallelism));
                 _next = page.Next;
             }
 

@@ -11,19 +11,19 @@ namespace Orleans.Raft.Storage.Migration;
 /// marker, is a <b>setback</b>, which the move state keeps until all states have been compared. The counter has a row
 /// of its own, because a marker that is rewritten would never expire.
 /// </summary>
-internal sealed partial class MigrationMonitor(ProviderMigration migration)
+internal sealed partial class MoveMonitor(ProviderMove move)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private volatile Counter? _written;
-    private volatile MigrationState? _unmarked;
+    private volatile MoveState? _unmarked;
     private volatile bool _isLockedOut;
     private bool _hasMirrored;
     private bool _isRecorded;
 
     /// <summary>What is wrong with the other storage, whether calls fail for it, and what to do; null if nothing is.</summary>
     public (string Cause, bool FailsCalls, string Advice)? Finding =>
-        (migration.State, $"'{migration.Other.Name}'") switch
+        (move.State, $"'{move.Other.Name}'") switch
         {
             ({ Phase: RaftMovePhase.Moving, IsResumed: true }, var other) => (
                 $"Raft serves kept copies, and {other} may have newer versions",
@@ -36,44 +36,41 @@ internal sealed partial class MigrationMonitor(ProviderMigration migration)
                 false,
                 "'orleans-raft move compare' names the states, and 'orleans-raft move repair' writes them again."
             ),
-            var (migrationState, _) when migrationState != _unmarked => null,
+            var (moveState, _) when moveState != _unmarked => null,
             ({ Epoch: 0 }, var other) => (
                 $"another Raft cluster has taken over the states of {other}",
                 true,
                 "If that cluster is lost, and had not finished the move, run 'orleans-raft move back'."
             ),
-            var (migrationState, other) => (
+            var (moveState, other) => (
                 $"{other} has lost the marker with which it took over, and may have lost states too",
                 _isLockedOut,
-                (migrationState.HasCopies ? "'orleans-raft move resume' returns to Raft's copies. " : "")
+                (moveState.HasCopies ? "'orleans-raft move resume' returns to Raft's copies. " : "")
                     + "'orleans-raft move discard' accepts that storage as it is."
             ),
         };
 
-    private RaftStateId Row => migration.Other.RowOf($"silo-{migration.Silo}");
+    private RaftStateId Row => move.Other.RowOf($"silo-{move.Silo}");
 
     public void OnMirrored() => Volatile.Write(ref _hasMirrored, true);
 
     public Task RunAsync(CancellationToken stopping) =>
         RoundLoop.RunAsync(
             Interval,
-            migration.Time,
+            move.Time,
             RunRoundAsync,
-            exception => LogFailed(migration.Logger, exception, migration.Provider),
+            exception => LogFailed(move.Logger, exception, move.Provider),
             stopping
         );
 
     /// <summary>Reads this silo's counter, and records a setback if it has fallen.</summary>
-    public async Task<GrainState<MoveMarker>> CheckAsync(
-        MigrationState migrationState,
-        CancellationToken cancellationToken
-    )
+    public async Task<GrainState<MoveMarker>> CheckAsync(MoveState moveState, CancellationToken cancellationToken)
     {
         var written = _written;
-        var row = await migration.Other.ReadAsync<MoveMarker>(Row, cancellationToken);
-        if (written?.FirstEpoch == migrationState.FirstEpoch && CountIn(row) < written.Count)
+        var row = await move.Other.ReadAsync<MoveMarker>(Row, cancellationToken);
+        if (written?.FirstEpoch == moveState.FirstEpoch && CountIn(row) < written.Count)
         {
-            await RecordSetbackAsync(migrationState, cancellationToken);
+            await RecordSetbackAsync(moveState, cancellationToken);
             _written = null;
         }
 
@@ -84,51 +81,51 @@ internal sealed partial class MigrationMonitor(ProviderMigration migration)
 
     private async Task RunRoundAsync(CancellationToken cancellationToken)
     {
-        var migrationState = migration.State;
-        var leads = migration.IsDriver;
-        if (migrationState is { Epoch: 0, Phase: RaftMovePhase.InOther } && !_isRecorded)
+        var moveState = move.State;
+        var leads = move.IsDriver;
+        if (moveState is { Epoch: 0, Phase: RaftMovePhase.InOther } && !_isRecorded)
         {
-            _isRecorded = await migration.TryRecordAsync(cancellationToken);
+            _isRecorded = await move.TryRecordAsync(cancellationToken);
         }
 
         if (
-            migrationState.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning
+            moveState.Phase is RaftMovePhase.Moving or RaftMovePhase.Returning
             && (_written is not null || Volatile.Read(ref _hasMirrored))
         )
         {
-            await CountAsync(migrationState, cancellationToken);
+            await CountAsync(moveState, cancellationToken);
         }
 
-        var lacksMarker = leads && await LacksMarkerAsync(migrationState, cancellationToken);
-        _unmarked = lacksMarker && migrationState.Phase is RaftMovePhase.InOther ? migrationState : null;
-        if (lacksMarker && migrationState.Phase is RaftMovePhase.Moving)
+        var lacksMarker = leads && await LacksMarkerAsync(moveState, cancellationToken);
+        _unmarked = lacksMarker && moveState.Phase is RaftMovePhase.InOther ? moveState : null;
+        if (lacksMarker && moveState.Phase is RaftMovePhase.Moving)
         {
-            await RecordSetbackAsync(migrationState, cancellationToken);
+            await RecordSetbackAsync(moveState, cancellationToken);
         }
 
         await (
-            migrationState.Phase is RaftMovePhase.InOther
-                ? migration.Held.LoadAsync().WaitAsync(cancellationToken)
+            moveState.Phase is RaftMovePhase.InOther
+                ? move.Held.LoadAsync().WaitAsync(cancellationToken)
                 : Task.CompletedTask
         );
     }
 
-    private async Task CountAsync(MigrationState migrationState, CancellationToken cancellationToken)
+    private async Task CountAsync(MoveState moveState, CancellationToken cancellationToken)
     {
         var id = Row;
-        var row = await CheckAsync(migrationState, cancellationToken);
+        var row = await CheckAsync(moveState, cancellationToken);
         if (!Interlocked.Exchange(ref _hasMirrored, false))
         {
             return;
         }
 
-        var next = new Counter(migrationState.FirstEpoch, CountIn(row) + 1);
+        var next = new Counter(moveState.FirstEpoch, CountIn(row) + 1);
         var isWritten = false;
         row.State = new() { Turn = next.Count };
         try
         {
-            isWritten = await migration.Other.TryChangeAsync(
-                token => migration.Other.Storage.WriteStateAsync(id.StateName, id.GrainId, row, token),
+            isWritten = await move.Other.TryChangeAsync(
+                token => move.Other.Storage.WriteStateAsync(id.StateName, id.GrainId, row, token),
                 cancellationToken
             );
         }
@@ -145,32 +142,32 @@ internal sealed partial class MigrationMonitor(ProviderMigration migration)
         }
     }
 
-    private async Task<bool> LacksMarkerAsync(MigrationState migrationState, CancellationToken cancellationToken)
+    private async Task<bool> LacksMarkerAsync(MoveState moveState, CancellationToken cancellationToken)
     {
         if (
-            migrationState
+            moveState
             is not ({ Phase: RaftMovePhase.InOther, IsSettled: true } or { Phase: RaftMovePhase.Moving, Setback: null })
         )
         {
             return false;
         }
 
-        var marker = await migration.Other.ReadMarkerAsync(cancellationToken);
+        var marker = await move.Other.ReadMarkerAsync(cancellationToken);
         var lacks =
-            migrationState.Phase is RaftMovePhase.Moving
-                ? marker.Turn < migrationState.FirstEpoch
-                : (_isLockedOut = marker.IsMoved) || (migrationState.HasCopies && marker.Turn < migrationState.Epoch);
-        return lacks && await migration.ReadMigrationStateAsync(cancellationToken) == migrationState;
+            moveState.Phase is RaftMovePhase.Moving
+                ? marker.Turn < moveState.FirstEpoch
+                : (_isLockedOut = marker.IsMoved) || (moveState.HasCopies && marker.Turn < moveState.Epoch);
+        return lacks && await move.ReadMoveStateAsync(cancellationToken) == moveState;
     }
 
-    private async Task RecordSetbackAsync(MigrationState migrationState, CancellationToken cancellationToken)
+    private async Task RecordSetbackAsync(MoveState moveState, CancellationToken cancellationToken)
     {
         var setback = Platform.Current.NewGuid();
-        await migration.UpdateAsync(
-            now => now.FirstEpoch == migrationState.FirstEpoch ? now with { Setback = setback } : now,
+        await move.UpdateAsync(
+            now => now.FirstEpoch == moveState.FirstEpoch ? now with { Setback = setback } : now,
             cancellationToken
         );
-        LogSetback(migration.Logger, migration.Other.Name, migration.Provider);
+        LogSetback(move.Logger, move.Other.Name, move.Provider);
     }
 
     [LoggerMessage(

@@ -5,7 +5,7 @@ using static Orleans.Raft.ClusterSimulation.Pairs;
 namespace Orleans.Raft.ClusterSimulation;
 
 /// <summary>The directory of s3 is copied while s3 runs, and is put back later (docs/safety/history.md#restored-copies).</summary>
-internal static class WitnessScenarios
+internal static class LiveCopyScenarios
 {
     [Scenario(Seeds = 1)]
     public static async Task A_copy_makes_no_majority_with_a_silo_that_lags_and_is_replaced_when_the_third_returns(
@@ -26,7 +26,7 @@ internal static class WitnessScenarios
         await AssertStoppedAsync(silos);
         await Assert.ThrowsAnyAsync<RaftException>(() => GetAsync(silos.Group(1), "k"));
 
-        // A restart, such as a failed liveness check would cause, changes nothing, also without a witness.
+        // A restart, such as a failed liveness check would cause, changes nothing, also without a peer.
         await silos.StopAsync(1, 2);
         await silos.StartAsync(2);
         await AssertStoppedAsync(silos);
@@ -95,13 +95,13 @@ internal static class WitnessScenarios
     // Until s2 has seen s3's log as far as it is durable.
     private static async Task WaitUntilCaughtUpAsync(Scene silos)
     {
-        var (witness, seen) = (silos[1].Local.Opened, silos[0].Local.Opened);
+        var (peer, seen) = (silos[1].Local.Opened, silos[0].Local.Opened);
         var log = silos[2].Local.Opened.Shared.Store;
         var durable = log.DurableSequence;
         await silos.UntilAsync(
             () =>
                 Task.FromResult(
-                    witness.Channels.RestoredCopies.HighWaterMarks.Concat(seen.Channels.RestoredCopies.HighWaterMarks)
+                    peer.Channels.RestoredCopies.HighWaterMarks.Concat(seen.Channels.RestoredCopies.HighWaterMarks)
                 ),
             marks => marks.Count(mark => mark.Store == log.Identity && mark.Sequence >= durable) == 2
         );

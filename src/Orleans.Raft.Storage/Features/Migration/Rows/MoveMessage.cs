@@ -3,8 +3,8 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Migration;
 
-/// <summary>What a <see cref="MigrationMessage"/> asks for. The numbers are in logs.</summary>
-internal enum MigrationMessageKind : byte
+/// <summary>What a <see cref="MoveMessage"/> asks for. The numbers are in logs.</summary>
+internal enum MoveMessageKind : byte
 {
     /// <summary>Stores the message's gate, unless the group has a later one.</summary>
     Set = 1,
@@ -50,62 +50,57 @@ internal enum MigrationMessageKind : byte
 /// A command or query of a move, from feature level 13 on: tag, kind, slot (2), the gate that the
 /// sender assumes, and a body.
 /// </summary>
-internal readonly record struct MigrationMessage(
-    MigrationMessageKind Kind,
-    ushort Slot,
-    MigrationGate Gate,
-    ReadOnlyMemory<byte> Body
-)
+internal readonly record struct MoveMessage(MoveMessageKind Kind, ushort Slot, MoveGate Gate, ReadOnlyMemory<byte> Body)
 {
     /// <summary>In place of the slot of a query: whichever the group owns.</summary>
     public const ushort AnySlot = ushort.MaxValue;
 
-    private const byte Format = StoredTags.StateMessageTags.Migration;
+    private const byte Format = StoredTags.StateMessageTags.Move;
 
-    public static MigrationMessage Decode(ReadOnlyMemory<byte> bytes)
+    public static MoveMessage Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes[1..]);
-        var kind = (MigrationMessageKind)reader.Byte();
+        var kind = (MoveMessageKind)reader.Byte();
         var slot = reader.UInt16();
-        return new(kind, slot, MigrationGate.Decode(reader.Bytes(MigrationGate.Size)), reader.Rest());
+        return new(kind, slot, MoveGate.Decode(reader.Bytes(MoveGate.Size)), reader.Rest());
     }
 
     public byte[] Encode() =>
         [Format, (byte)Kind, (byte)(Slot & byte.MaxValue), (byte)(Slot >> 8), .. Gate.Encode(), .. Body.Span];
 }
 
-/// <summary>The answer to a <see cref="MigrationMessage"/>: tag, result, last slot (2), gate, and parts (4 + n each).</summary>
+/// <summary>The answer to a <see cref="MoveMessage"/>: tag, result, last slot (2), gate, and parts (4 + n each).</summary>
 /// <param name="Result"><see cref="GrainResult.Moved"/> if the group's gate does not allow the command.</param>
 /// <param name="LastSlot">Where the group's slots end.</param>
 /// <param name="Gate">The group's gate.</param>
 /// <param name="Parts">Of a page, the key at which the next one begins, if any, and then the keys that were asked for.
 /// Of a state, its rows.</param>
-internal sealed record MigrationAnswer(
+internal sealed record MoveAnswer(
     GrainResult Result,
     ushort LastSlot,
-    MigrationGate Gate,
+    MoveGate Gate,
     IReadOnlyList<ReadOnlyMemory<byte>> Parts
 )
 {
-    public static MigrationAnswer NotOwned { get; } = new(GrainResult.NotOwned, 0, default, []);
+    public static MoveAnswer NotOwned { get; } = new(GrainResult.NotOwned, 0, default, []);
 
     public ReadOnlyMemory<byte> Next => Parts.Count == 0 ? default : Parts[0];
 
     /// <exception cref="RaftException">The bytes are not such an answer.</exception>
-    public static MigrationAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
+    public static MoveAnswer Decode(RaftGroupId group, ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
         var format = reader.Byte();
         var result = (GrainResult)reader.Byte();
         var last = reader.UInt16();
-        var gate = MigrationGate.Decode(reader.Bytes(MigrationGate.Size));
+        var gate = MoveGate.Decode(reader.Bytes(MoveGate.Size));
         var parts = new List<ReadOnlyMemory<byte>>();
         while (!reader.IsAtEnd && !reader.IsBroken)
         {
             parts.Add(reader.Bytes());
         }
 
-        return format == StoredTags.StateMessageTags.Migration && !reader.IsBroken
+        return format == StoredTags.StateMessageTags.Move && !reader.IsBroken
             ? new(result, last, gate, parts)
             : throw new RaftException($"Group {group} does not know moves. Do all silos run the same release?");
     }
@@ -113,7 +108,7 @@ internal sealed record MigrationAnswer(
     public byte[] Encode()
     {
         var writer = new ByteWriter();
-        writer.Byte(StoredTags.StateMessageTags.Migration);
+        writer.Byte(StoredTags.StateMessageTags.Move);
         writer.Byte((byte)Result);
         writer.UInt16(LastSlot);
         writer.Rest(Gate.Encode());

@@ -3,7 +3,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Metadata;
 
 /// <summary>Finds out whether all silos were deployed with the call that declares a move.</summary>
-internal static class DeclaredMigrations
+internal static class DeclaredMoves
 {
     /// <summary>The running silos that do not confirm that they have the call of this name.</summary>
     public static async Task<string[]> FindWithoutAsync(IFeatureHost host, string call)

@@ -11,7 +11,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// <param name="AwaitsQuiet">Whether it then waits until it has no call of the other storage under way.</param>
 /// <param name="Hurries">Whether its mirror omits a rest.</param>
 /// <param name="Checks">Whether it lastly checks its counter in the other storage, or loads the ETags for that.</param>
-internal sealed record MigrationStatusQuery(
+internal sealed record MoveStatusQuery(
     string Provider,
     bool Follows = false,
     bool AwaitsQuiet = false,
@@ -20,7 +20,7 @@ internal sealed record MigrationStatusQuery(
 );
 
 /// <summary>What a silo declares and does for a move.</summary>
-internal sealed record MigrationActivity(
+internal sealed record MoveActivity(
     bool IsOutward,
     RaftMoveReport? Copy,
     IReadOnlyList<RaftMoveProblem> Problems,
@@ -31,17 +31,17 @@ internal sealed record MigrationActivity(
 /// <param name="Silo">The silo.</param>
 /// <param name="Activity">What it does for the move; null if it has not told any.</param>
 /// <param name="Failure">Why it has not, as a clause.</param>
-internal sealed record MigrationReply(string Silo, MigrationActivity? Activity, string Failure)
+internal sealed record MoveReply(string Silo, MoveActivity? Activity, string Failure)
 {
     /// <summary>Whether the silo is known to run without the move.</summary>
     public bool IsUndeclared { get; private init; }
 
-    public static MigrationReply Of(SiloReply<string> reply) =>
+    public static MoveReply Of(SiloReply<string> reply) =>
         reply switch
         {
             { Answer: [_, ..] json } => new(
                 reply.Silo,
-                JsonSerializer.Deserialize<MigrationActivity>(json, JsonSerializerOptions.Web),
+                JsonSerializer.Deserialize<MoveActivity>(json, JsonSerializerOptions.Web),
                 ""
             ),
             { IsMissing: true } => new(reply.Silo, null, $"the silo {reply.Silo} does not answer: {reply.Reason}"),
@@ -50,13 +50,13 @@ internal sealed record MigrationReply(string Silo, MigrationActivity? Activity, 
 }
 
 /// <summary>Asks the running silos about a move.</summary>
-internal sealed class MigrationPeers(string provider, FeaturePeers peers)
+internal sealed class MovePeers(string provider, FeaturePeers peers)
 {
     /// <summary>How long a silo has to answer.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(4);
 
     /// <summary>Each silo's activity, or why it has not told any.</summary>
-    public Task<MigrationReply[]> AskAsync() => AskAsync(new(provider));
+    public Task<MoveReply[]> AskAsync() => AskAsync(new(provider));
 
     /// <summary>Tells the silos that the move state has changed. One that misses this learns it from the catalog.</summary>
     public void Announce() => AskAsync(new(provider, Follows: true)).Ignore();
@@ -71,9 +71,9 @@ internal sealed class MigrationPeers(string provider, FeaturePeers peers)
     public Task AwaitETagsAsync() => AskAsync(new(provider, Follows: true, Checks: true));
 
     /// <summary>Like <see cref="AskAsync()"/>, and each silo's mirror begins its next round without a rest.</summary>
-    public Task<MigrationReply[]> HurryAsync() => AskAsync(new(provider, Hurries: true));
+    public Task<MoveReply[]> HurryAsync() => AskAsync(new(provider, Hurries: true));
 
-    private async Task<MigrationReply[]> AskAsync(MigrationStatusQuery question)
+    private async Task<MoveReply[]> AskAsync(MoveStatusQuery question)
     {
         var request = new PeerRequest { Move = JsonSerializer.Serialize(question, JsonSerializerOptions.Web) };
         var replies = await peers.AskAllAsync(
@@ -82,6 +82,6 @@ internal sealed class MigrationPeers(string provider, FeaturePeers peers)
             static one => one.HasMove ? one.Move : null,
             Timeout
         );
-        return Array.ConvertAll(replies, MigrationReply.Of);
+        return Array.ConvertAll(replies, MoveReply.Of);
     }
 }

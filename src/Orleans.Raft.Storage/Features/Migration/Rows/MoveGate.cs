@@ -3,7 +3,7 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Migration;
 
 /// <summary>What a group does with its states during a move. The numbers are stored.</summary>
-internal enum MigrationStage : byte
+internal enum MoveStage : byte
 {
     /// <summary>No move concerns the group.</summary>
     Open = 0,
@@ -25,7 +25,7 @@ internal enum MigrationStage : byte
 /// <param name="Stage">What the group does.</param>
 /// <param name="Epoch">That of the move state in the catalog. A group never returns to a lower one.</param>
 /// <param name="FirstEpoch">The epoch with which the move began.</param>
-internal readonly record struct MigrationGate(MigrationStage Stage, ulong Epoch, ulong FirstEpoch)
+internal readonly record struct MoveGate(MoveStage Stage, ulong Epoch, ulong FirstEpoch)
 {
     public const int Size = 1 + (2 * sizeof(ulong));
 
@@ -34,20 +34,17 @@ internal readonly record struct MigrationGate(MigrationStage Stage, ulong Epoch,
     /// <summary>Whether pending states record what the other storage must have. It is the stage's highest bit.</summary>
     public bool IsWatched { get; init; }
 
-    public bool IsServing => Stage is not (MigrationStage.Closed or MigrationStage.Discarding);
+    public bool IsServing => Stage is not (MoveStage.Closed or MoveStage.Discarding);
 
     /// <summary>Decodes the row. No bytes stand for a group that has never taken part in a move.</summary>
-    public static MigrationGate Decode(ReadOnlyMemory<byte> bytes)
+    public static MoveGate Decode(ReadOnlyMemory<byte> bytes)
     {
         var reader = new ByteReader(bytes);
         var first = reader.Byte();
-        return new((MigrationStage)(first & ~Watched), reader.UInt64(), reader.UInt64())
-        {
-            IsWatched = first >= Watched,
-        };
+        return new((MoveStage)(first & ~Watched), reader.UInt64(), reader.UInt64()) { IsWatched = first >= Watched };
     }
 
-    public bool Refuses(in GrainRecord? record) => !IsServing || (Stage is MigrationStage.Copying && record is null);
+    public bool Refuses(in GrainRecord? record) => !IsServing || (Stage is MoveStage.Copying && record is null);
 
     public byte[] Encode()
     {

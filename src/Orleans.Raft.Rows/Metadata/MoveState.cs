@@ -9,16 +9,16 @@ namespace Orleans.Raft.Storage.Metadata;
 /// <param name="Epoch">Rises with each change of the phase. 0 until a move starts.</param>
 /// <param name="FirstEpoch">The epoch with which the latest move began.</param>
 /// <param name="IsOutward">Whether that move began in Raft.</param>
-internal sealed record MigrationState(
+internal sealed record MoveState(
     RaftMovePhase Phase,
     [property: JsonPropertyName("turn")] long Epoch,
     [property: JsonPropertyName("firstTurn")] long FirstEpoch,
     bool IsOutward
 ) : MetadataObject
 {
-    public static MigrationState InOther { get; } = new(RaftMovePhase.InOther, 0, 0, false) { IsSettled = true };
+    public static MoveState InOther { get; } = new(RaftMovePhase.InOther, 0, 0, false) { IsSettled = true };
 
-    public static MigrationState InRaft { get; } = new(RaftMovePhase.InRaft, 0, 0, true) { IsSettled = true };
+    public static MoveState InRaft { get; } = new(RaftMovePhase.InRaft, 0, 0, true) { IsSettled = true };
 
     /// <summary>That of the family's groups. When they are dropped, the move state no longer applies.</summary>
     public long Incarnation { get; init; }
@@ -81,11 +81,5 @@ internal sealed record MigrationState(
     public bool HasCopies => Phase is RaftMovePhase.InOther && KeepsCopies;
 
     /// <summary>The state of the next epoch.</summary>
-    public MigrationState Then(RaftMovePhase phase) =>
-        this with
-        {
-            Phase = phase,
-            Epoch = Epoch + 1,
-            IsSettled = false,
-        };
+    public MoveState Then(RaftMovePhase phase) => this with { Phase = phase, Epoch = Epoch + 1, IsSettled = false };
 }

@@ -1,10 +1,10 @@
 namespace Orleans.Raft.Storage.Migration;
 
 /// <summary>Looks for what would block a move, and changes no state.</summary>
-internal sealed class MigrationRehearsal(ProviderMigration migration, IProgress<RaftMoveReport>? progress)
+internal sealed class MoveRehearsal(ProviderMove move, IProgress<RaftMoveReport>? progress)
 {
-    private readonly MigrationPass _pass = new(migration, progress) { ExamplesPerCause = 3 };
-    private readonly StorageProbe _probe = new(migration);
+    private readonly MovePass _pass = new(move, progress) { ExamplesPerCause = 3 };
+    private readonly StorageProbe _probe = new(move);
     private readonly Lock _gate = new();
     private readonly Dictionary<StateClass, (RaftStateId Id, int Bytes)> _largest = [];
 
@@ -25,10 +25,10 @@ internal sealed class MigrationRehearsal(ProviderMigration migration, IProgress<
             return _pass.Report;
         }
 
-        if (migration.Declared.IsOutward)
+        if (move.Declared.IsOutward)
         {
             await _pass.VisitAsync(
-                migration.Groups.ListAsync(MigrationRows.Records, cancellationToken),
+                move.Groups.ListAsync(MoveRows.Records, cancellationToken),
                 VisitOwnAsync,
                 cancellationToken
             );
@@ -39,32 +39,28 @@ internal sealed class MigrationRehearsal(ProviderMigration migration, IProgress<
         }
 
         await _pass.VisitListedAsync(
-            migration.Declared.IsOutward ? migration.Transfer.RequireKnownAsync : VisitListedAsync,
+            move.Declared.IsOutward ? move.Transfer.RequireKnownAsync : VisitListedAsync,
             cancellationToken
         );
         return _pass.Report with { Problems = [.. _pass.Report.Problems, .. _pass.FrequentCauses] };
     }
 
-    private async Task<MigrationOutcome> VisitListedAsync(
+    private async Task<MoveOutcome> VisitListedAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     )
     {
-        var visit = await migration.Transfer.RehearseAsync(id, type, cancellationToken);
+        var visit = await move.Transfer.RehearseAsync(id, type, cancellationToken);
         await (visit.States > 0 ? _probe.RequireExactKeyAsync(id, type, cancellationToken) : Task.CompletedTask);
         await (visit.States > 0 ? _probe.RequireOwnRowAsync(id, cancellationToken) : Task.CompletedTask);
         return visit;
     }
 
-    private async Task<MigrationOutcome> VisitOwnAsync(
-        RaftStateId id,
-        StateClass type,
-        CancellationToken cancellationToken
-    )
+    private async Task<MoveOutcome> VisitOwnAsync(RaftStateId id, StateClass type, CancellationToken cancellationToken)
     {
         await _probe.RequireOwnRowAsync(id, cancellationToken);
-        var (_, visit) = await migration.Transfer.ReadOwnAsync(id, type, cancellationToken);
+        var (_, visit) = await move.Transfer.ReadOwnAsync(id, type, cancellationToken);
         lock (_gate)
         {
             if (visit.Bytes > _largest.GetValueOrDefault(type).Bytes)
@@ -76,17 +72,17 @@ internal sealed class MigrationRehearsal(ProviderMigration migration, IProgress<
         return visit;
     }
 
-    private async Task<MigrationOutcome> VisitLargestAsync(
+    private async Task<MoveOutcome> VisitLargestAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     )
     {
-        var (state, visit) = await migration.Transfer.ReadOwnAsync(id, type, cancellationToken);
+        var (state, visit) = await move.Transfer.ReadOwnAsync(id, type, cancellationToken);
         try
         {
             await (state is null ? Task.CompletedTask : _probe.RequireRoomAsync(type, state, cancellationToken));
-            return MigrationOutcome.Uncounted;
+            return MoveOutcome.Uncounted;
         }
         catch (RaftUnavailableException exception)
         {

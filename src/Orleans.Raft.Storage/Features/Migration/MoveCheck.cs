@@ -10,69 +10,65 @@ namespace Orleans.Raft.Storage.Migration;
 /// One pass through both storages for an operator's command, which finds or removes their differences while grains use the
 /// states (docs/safety/moves.md#move-checks).
 /// </summary>
-internal sealed partial class MigrationCheck(
-    ProviderMigration migration,
-    MigrationState migrationState,
-    IProgress<RaftMoveReport>? progress
-)
+internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, IProgress<RaftMoveReport>? progress)
 {
-    private readonly MigrationPass _pass = new(migration, progress) { RemembersFailures = true };
-    private readonly StorageProbe _probe = new(migration);
+    private readonly MovePass _pass = new(move, progress) { RemembersFailures = true };
+    private readonly StorageProbe _probe = new(move);
     private readonly ConcurrentDictionary<UInt128, bool> _guesses = new();
     private bool _isListed;
 
-    public CollidingRows Shared => field ??= new(migration, _probe);
+    public CollidingRows Shared => field ??= new(move, _probe);
 
     public async Task<RaftMoveReport> CompareAsync(CancellationToken cancellationToken)
     {
-        if (migrationState.Phase is RaftMovePhase.Moving)
+        if (moveState.Phase is RaftMovePhase.Moving)
         {
-            await Shared.FindAliasesAsync(migrationState, goesBack: false, cancellationToken);
-            await VisitAsync(MigrationRows.Records, CompareOneAsync, cancellationToken);
+            await Shared.FindAliasesAsync(moveState, goesBack: false, cancellationToken);
+            await VisitAsync(MoveRows.Records, CompareOneAsync, cancellationToken);
         }
 
-        await _pass.VisitListedAsync(migrationState.IsWhole ? FindLeftAsync : FindUncopiedAsync, cancellationToken);
+        await _pass.VisitListedAsync(moveState.IsWhole ? FindLeftAsync : FindUncopiedAsync, cancellationToken);
         return await ConcludeAsync(cancellationToken);
     }
 
     public async Task<RaftMoveReport> RepairAsync(bool force, CancellationToken cancellationToken)
     {
-        await migration.Other.RequireOfMigrationAsync((ulong)migrationState.FirstEpoch, cancellationToken);
-        var sharesRow = await Shared.FindAsync(migrationState, cancellationToken);
+        await move.Other.RequireOfMoveAsync((ulong)moveState.FirstEpoch, cancellationToken);
+        var sharesRow = await Shared.FindAsync(moveState, cancellationToken);
         await (
             sharesRow is null
                 ? Task.CompletedTask
-                : Shared.FindAliasesAsync(migrationState, goesBack: false, cancellationToken)
+                : Shared.FindAliasesAsync(moveState, goesBack: false, cancellationToken)
         );
         await VisitAsync(
-            MigrationRows.Records,
+            MoveRows.Records,
             async (id, type, token) =>
                 await Shared.IsAliasAsync(id, token)
-                    ? MigrationOutcome.Uncounted
-                    : await migration.Transfer.RepairAsync(id, type, ObjectionTo(id), token),
+                    ? MoveOutcome.Uncounted
+                    : await move.Transfer.RepairAsync(id, type, ObjectionTo(id), token),
             cancellationToken
         );
         if ((await ConcludeAsync(cancellationToken)).Failed == 0)
         {
-            await migration.UpdateAsync(
-                now => now.Setback == migrationState.Setback ? now with { Setback = null, IsResumed = false } : now,
+            await move.UpdateAsync(
+                now => now.Setback == moveState.Setback ? now with { Setback = null, IsResumed = false } : now,
                 cancellationToken
             );
         }
 
-        return migrationState is { IsOutward: true, KeepsCopies: false }
+        return moveState is { IsOutward: true, KeepsCopies: false }
             ? await RepairUnknownAsync(force, cancellationToken)
             : _pass.Report;
 
         // Without expected versions, a repair also writes the records that follow the state.
         string? ObjectionTo(RaftStateId id) =>
-            sharesRow is not null && (!migrationState.IsWatched || sharesRow(id))
-                ? $"States with similar ids share a row in '{migration.Other.Name}', so a repair could replace the "
+            sharesRow is not null && (!moveState.IsWatched || sharesRow(id))
+                ? $"States with similar ids share a row in '{move.Other.Name}', so a repair could replace the "
                     + "good one. Let Raft keep the states with "
-                    + (migrationState.IsOutward ? "'orleans-raft move back'" : "'orleans-raft move finish'")
+                    + (moveState.IsOutward ? "'orleans-raft move back'" : "'orleans-raft move finish'")
                     + ", or end the move with --accept-loss."
-            : migrationState.IsResumed && !force
-                ? $"'{migration.Other.Name}' has served since Raft kept this copy, and may have the newer version. "
+            : moveState.IsResumed && !force
+                ? $"'{move.Other.Name}' has served since Raft kept this copy, and may have the newer version. "
                     + $"Take that with '{StateTransfer.FetchOne}', or add --force to overwrite it."
             : null;
     }
@@ -80,10 +76,10 @@ internal sealed partial class MigrationCheck(
     /// <summary>On the way out, clears the listed states of which Raft has no record if forced, or else names them.</summary>
     public async Task<RaftMoveReport> RepairUnknownAsync(bool force, CancellationToken cancellationToken)
     {
-        migration.MetadataStore.RequireOpen();
-        await migration.RequireNotMovedOutAsync(cancellationToken);
+        move.MetadataStore.RequireOpen();
+        await move.RequireNotMovedOutAsync(cancellationToken);
         await _pass.VisitListedAsync(
-            (id, type, token) => migration.Transfer.SettleUnknownAsync(id, type, clears: force, token),
+            (id, type, token) => move.Transfer.SettleUnknownAsync(id, type, clears: force, token),
             cancellationToken
         );
         return await ConcludeAsync(cancellationToken);
@@ -94,29 +90,29 @@ internal sealed partial class MigrationCheck(
         if (state is { } named)
         {
             await _pass.VisitListedAsync(
-                AsyncEnumerable.Repeat(migration.Resolve(named), 1),
+                AsyncEnumerable.Repeat(move.Resolve(named), 1),
                 FetchOneAsync,
                 cancellationToken
             );
             return _pass.Report is { States: 0, Failed: 0 }
-                ? throw MigrationManagement.Refused(
-                    $"'{migration.Other.Name}' has no such state of '{migration.Provider}'. If it was cleared there, "
+                ? throw MoveManagement.Refused(
+                    $"'{move.Other.Name}' has no such state of '{move.Provider}'. If it was cleared there, "
                         + "--force clears it in Raft too while the move is under way."
                 )
                 : _pass.Report;
         }
 
-        if (migrationState.IsWhole && migration.Options.DeleteStateOnClear)
+        if (moveState.IsWhole && move.Options.DeleteStateOnClear)
         {
-            throw MigrationManagement.Refused(
+            throw MoveManagement.Refused(
                 "With DeleteStateOnClear, a cleared state looks like one that was never copied, and would come back. "
                     + $"Name each state that is to be fetched, as in '{StateTransfer.FetchOne}'."
             );
         }
 
-        if (migrationState.IsWhole && !force)
+        if (moveState.IsWhole && !force)
         {
-            throw MigrationManagement.Refused(
+            throw MoveManagement.Refused(
                 "A state that has expired or was deleted in Raft looks like one that was never copied, and would "
                     + "come back. Name each state that is to be fetched, or add --force to fetch all."
             );
@@ -125,16 +121,16 @@ internal sealed partial class MigrationCheck(
         await _pass.VisitListedAsync(FetchExactAsync, cancellationToken);
         return _pass.Report;
 
-        Task<MigrationOutcome> FetchOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
-            migration.Transfer.FetchAsync(
+        Task<MoveOutcome> FetchOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+            move.Transfer.FetchAsync(
                 id,
                 type,
                 overwrites: state is not null,
-                clears: state is not null && force && migrationState.Phase is RaftMovePhase.Moving,
+                clears: state is not null && force && moveState.Phase is RaftMovePhase.Moving,
                 token
             );
 
-        async Task<MigrationOutcome> FetchExactAsync(RaftStateId id, StateClass type, CancellationToken token)
+        async Task<MoveOutcome> FetchExactAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
             await _probe.RequireExactKeyAsync(id, type, token);
             return await FetchOneAsync(id, type, token);
@@ -153,46 +149,46 @@ internal sealed partial class MigrationCheck(
                 accepted.Add(problem);
             }
         };
-        var keepsRaft = !migrationState.IsOutward && !end.GoesBack;
+        var keepsRaft = !moveState.IsOutward && !end.GoesBack;
         var isDown = keepsRaft && !await _probe.AnswersAsync(cancellationToken);
         await (
             keepsRaft
                 ? CopyAgainAsync(end, isDown, cancellationToken)
-                : VisitAsync(MigrationRows.Pending, RequireWrittenAsync, cancellationToken)
+                : VisitAsync(MoveRows.Pending, RequireWrittenAsync, cancellationToken)
         );
-        if (migrationState.IsOutward)
+        if (moveState.IsOutward)
         {
-            await _pass.VisitListedAsync(migration.Transfer.RequireKnownAsync, cancellationToken);
+            await _pass.VisitListedAsync(move.Transfer.RequireKnownAsync, cancellationToken);
         }
 
         // A listing that has not got through once may never end, and must not block the way back.
-        var remark = end.GoesBack && migrationState.Copied is not null ? await ListAgainAsync(cancellationToken) : null;
+        var remark = end.GoesBack && moveState.Copied is not null ? await ListAgainAsync(cancellationToken) : null;
         await (
             _isListed && !isDown
-                ? Shared.FindAliasesAsync(migrationState, end.GoesBack, cancellationToken)
+                ? Shared.FindAliasesAsync(moveState, end.GoesBack, cancellationToken)
                 : Task.CompletedTask
         );
         await VisitAsync(
-            MigrationRows.Records,
+            MoveRows.Records,
             (id, type, token) => isDown ? throw Down() : CompareOneAsync(id, type, token),
             cancellationToken
         );
         var report = await ConcludeAsync(cancellationToken);
         if (report.Failed > end.AcceptedLosses)
         {
-            throw MigrationManagement.Refused(
+            throw MoveManagement.Refused(
                 $"The storages differ in {MessageText.Count(report.Failed, "state")}, counting those that could not be checked, so "
-                    + $"the version in '{(keepsRaft ? migration.Other.Name : migration.Provider)}' would be lost. "
+                    + $"the version in '{(keepsRaft ? move.Other.Name : move.Provider)}' would be lost. "
                     + "'orleans-raft move compare' names the states, and what repairs them. To lose one version of "
                     + $"each, add --accept-loss {report.Failed}."
             );
         }
 
         // This comes last, so that the operator has seen every definite problem before overruling it.
-        if (keepsRaft && !migration.Declared.ListsAll && !end.AllowUnlisted)
+        if (keepsRaft && !move.Declared.ListsAll && !end.AllowUnlisted)
         {
-            throw MigrationManagement.Refused(
-                $"The listing is the application's own, so nothing shows that it names every state of '{migration.Other.Name}'. "
+            throw MoveManagement.Refused(
+                $"The listing is the application's own, so nothing shows that it names every state of '{move.Other.Name}'. "
                     + "Those that it lacks would stay behind, and their grains would start empty. Compare the number of rows "
                     + "in that storage with 'orleans-raft move status'. To give up whatever is not listed, add --allow-unlisted."
             );
@@ -200,13 +196,7 @@ internal sealed partial class MigrationCheck(
 
         foreach (var problem in accepted)
         {
-            LogAccepted(
-                migration.Logger,
-                migration.Provider,
-                report.Failed,
-                problem.State ?? "the listing",
-                problem.Reason
-            );
+            LogAccepted(move.Logger, move.Provider, report.Failed, problem.State ?? "the listing", problem.Reason);
         }
 
         // The changes that the mirror holds back would keep the switch from ending.
@@ -222,39 +212,39 @@ internal sealed partial class MigrationCheck(
     }
 
     private RaftException Guessed() =>
-        MigrationManagement.Refused(
+        MoveManagement.Refused(
             $"The keys of {MessageText.Count(_guesses.Count, "listed state")} may not be those of the grains, which would then start "
                 + $"empty. Give a rule with {nameof(RaftMove.WithKeys)}. To copy them under the listed keys instead, "
                 + $"add --accept-loss {_pass.Report.Failed}."
         );
 
-    private RaftException Down() => new($"It cannot be checked, because '{migration.Other.Name}' does not answer.");
+    private RaftException Down() => new($"It cannot be checked, because '{move.Other.Name}' does not answer.");
 
-    private Task VisitAsync(byte table, MigrationPass.Visitor visit, CancellationToken cancellationToken) =>
-        _pass.VisitAsync(migration.Groups.ListAsync(table, cancellationToken), visit, cancellationToken);
+    private Task VisitAsync(byte table, MovePass.Visitor visit, CancellationToken cancellationToken) =>
+        _pass.VisitAsync(move.Groups.ListAsync(table, cancellationToken), visit, cancellationToken);
 
     private async Task<RaftMoveReport> ConcludeAsync(CancellationToken cancellationToken) =>
-        (await migration.ReadMigrationStateAsync(cancellationToken)).Epoch == migrationState.Epoch
+        (await move.ReadMoveStateAsync(cancellationToken)).Epoch == moveState.Epoch
             ? _pass.Report
-            : throw MigrationManagement.Superseded();
+            : throw MoveManagement.Superseded();
 
-    private async Task<MigrationOutcome> CompareOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
+    private async Task<MoveOutcome> CompareOneAsync(RaftStateId id, StateClass type, CancellationToken token) =>
         await Shared.IsAliasAsync(id, token)
-            ? MigrationOutcome.Uncounted
-            : await migration.Transfer.CompareAsync(id, type, token);
+            ? MoveOutcome.Uncounted
+            : await move.Transfer.CompareAsync(id, type, token);
 
     // After a move in, a record under a guessed key does not show that the grain has its state.
-    private async Task<MigrationOutcome> FindLeftAsync(RaftStateId id, StateClass type, CancellationToken token)
+    private async Task<MoveOutcome> FindLeftAsync(RaftStateId id, StateClass type, CancellationToken token)
     {
-        await (migration.Declared.IsOutward ? Task.CompletedTask : _probe.RequireExactKeyAsync(id, type, token));
-        return await migration.Transfer.RequireKnownAsync(id, type, token);
+        await (move.Declared.IsOutward ? Task.CompletedTask : _probe.RequireExactKeyAsync(id, type, token));
+        return await move.Transfer.RequireKnownAsync(id, type, token);
     }
 
     // On the way back, the states that only the listing knows stay where they are. So they get a remark and no refusal.
     // It names no grain, because every viewer sees it.
     private async Task<string?> ListAgainAsync(CancellationToken cancellationToken)
     {
-        var pass = new MigrationPass(migration);
+        var pass = new MovePass(move);
         try
         {
             await pass.VisitListedAsync(FindUncopiedAsync, cancellationToken);
@@ -268,45 +258,45 @@ internal sealed partial class MigrationCheck(
         var count = pass.Report.Pending + pass.Report.Failed;
         return count == 0
             ? null
-            : $"'{migration.Other.Name}' also has {MessageText.Count(count, "listed state")} that Raft may not have copied.";
+            : $"'{move.Other.Name}' also has {MessageText.Count(count, "listed state")} that Raft may not have copied.";
     }
 
     // Each pending state whose loss is accepted replaces its row. If it or the row cannot even be read, it is given up.
     private async Task SettlePendingAsync(CancellationToken cancellationToken)
     {
-        var pass = new MigrationPass(migration) { RemembersFailures = true };
-        var unneeded = new UnneededRecords(migration);
+        var pass = new MovePass(move) { RemembersFailures = true };
+        var unneeded = new UnneededRecords(move);
         await pass.VisitAsync(Pending(), RepairOneAsync, cancellationToken);
         await ImportRun.RunAsync(
             Pending().Where(id => _pass.HasFailed(id) && pass.HasFailed(id)),
             async (id, token) =>
             {
-                await unneeded.ReleaseAsync(await migration.Groups.ReadAsync(id, token), otherETag: null, token);
+                await unneeded.ReleaseAsync(await move.Groups.ReadAsync(id, token), otherETag: null, token);
                 return ImportOutcome.Kept;
             },
             progress: null,
             cancellationToken
         );
 
-        IAsyncEnumerable<RaftStateId> Pending() => migration.Groups.ListAsync(MigrationRows.Pending, cancellationToken);
+        IAsyncEnumerable<RaftStateId> Pending() => move.Groups.ListAsync(MoveRows.Pending, cancellationToken);
 
-        async Task<MigrationOutcome> RepairOneAsync(RaftStateId id, StateClass type, CancellationToken token)
+        async Task<MoveOutcome> RepairOneAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
             if (_pass.HasFailed(id))
             {
-                await migration.Transfer.ReadOwnAsync(id, type, token);
-                await type.ReadAsync(migration.Other, id, token);
+                await move.Transfer.ReadOwnAsync(id, type, token);
+                await type.ReadAsync(move.Other, id, token);
             }
 
-            return await migration.Transfer.RepairAsync(id, type, objection: null, token);
+            return await move.Transfer.RepairAsync(id, type, objection: null, token);
         }
     }
 
     // The operator has accepted their loss, which does not happen if the listed keys are the grains' own.
     private async Task CopyGuessesAsync(long otherLosses, CancellationToken cancellationToken)
     {
-        var pass = new MigrationPass(migration) { RemembersFailures = true };
-        await pass.VisitListedAsync(migration.Transfer.CopyListedAsync, cancellationToken);
+        var pass = new MovePass(move) { RemembersFailures = true };
+        await pass.VisitListedAsync(move.Transfer.CopyListedAsync, cancellationToken);
         if (pass.Report.Failed > otherLosses)
         {
             throw new RaftUnavailableException(
@@ -317,30 +307,28 @@ internal sealed partial class MigrationCheck(
     }
 
     // A listed state counts as pending if it has yet to be copied.
-    private async Task<MigrationOutcome> FindUncopiedAsync(
+    private async Task<MoveOutcome> FindUncopiedAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     )
     {
-        var record = (await migration.Groups.ReadAsync(id, cancellationToken)).Record;
-        var exists = record?.Exists ?? (await type.ReadAsync(migration.Other, id, cancellationToken)).Exists;
+        var record = (await move.Groups.ReadAsync(id, cancellationToken)).Record;
+        var exists = record?.Exists ?? (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
         await (exists ? _probe.RequireExactKeyAsync(id, type, cancellationToken) : Task.CompletedTask);
-        return exists && record is null ? MigrationOutcome.Pending : MigrationOutcome.Uncounted;
+        return exists && record is null ? MoveOutcome.Pending : MoveOutcome.Uncounted;
     }
 
     // A state's first write may replace the row of another state, so it must precede the comparison.
-    private async Task<MigrationOutcome> RequireWrittenAsync(
+    private async Task<MoveOutcome> RequireWrittenAsync(
         RaftStateId id,
         StateClass type,
         CancellationToken cancellationToken
     ) =>
-        await migration.Groups.ReadAsync(id, cancellationToken)
+        await move.Groups.ReadAsync(id, cancellationToken)
             is { Gate.IsWatched: true, PendingVersion.Kind: ExpectedVersionKind.Any }
-            ? throw new RaftUnavailableException(
-                $"It has yet to be written to '{migration.Other.Name}'. Try again later."
-            )
-            : MigrationOutcome.Uncounted;
+            ? throw new RaftUnavailableException($"It has yet to be written to '{move.Other.Name}'. Try again later.")
+            : MoveOutcome.Uncounted;
 
     // The listing may have been corrected since the copy, or another program may have added states.
     private async Task CopyAgainAsync(RaftMoveEnd end, bool isDown, CancellationToken cancellationToken)
@@ -362,11 +350,7 @@ internal sealed partial class MigrationCheck(
             throw Guessed();
         }
 
-        var unlisted = await migration.Groups.CountAsync(
-            MigrationRows.Unlisted,
-            RaftMoveStatus.MaxCount,
-            cancellationToken
-        );
+        var unlisted = await move.Groups.CountAsync(MoveRows.Unlisted, RaftMoveStatus.MaxCount, cancellationToken);
         if (unlisted > 0)
         {
             Doubt(
@@ -379,35 +363,35 @@ internal sealed partial class MigrationCheck(
             Doubt("The listing has no state that exists");
         }
 
-        async Task<MigrationOutcome> CopyAsync(RaftStateId id, StateClass type, CancellationToken token)
+        async Task<MoveOutcome> CopyAsync(RaftStateId id, StateClass type, CancellationToken token)
         {
-            if (isDown && (await migration.Groups.ReadAsync(id, token)).Record is null)
+            if (isDown && (await move.Groups.ReadAsync(id, token)).Record is null)
             {
                 throw Down();
             }
 
             if (!isDown && await _probe.IsGuessAsync(id, type, token))
             {
-                await migration.Transfer.CountAsListedAsync(await migration.Groups.ReadAsync(id, token), token);
+                await move.Transfer.CountAsListedAsync(await move.Groups.ReadAsync(id, token), token);
                 _guesses[default(KeyCollisionKinds).HashOf(id)] = true;
                 throw _probe.Inexact(id);
             }
 
-            var visit = await migration.Transfer.CopyListedAsync(id, type, token);
+            var visit = await move.Transfer.CopyListedAsync(id, type, token);
             if (visit.States > 0 || visit.HadRecord)
             {
                 hasStates = true;
             }
 
-            return visit.PendingStates == 0 ? MigrationOutcome.Uncounted : throw MigrationManagement.Superseded();
+            return visit.PendingStates == 0 ? MoveOutcome.Uncounted : throw MoveManagement.Superseded();
         }
 
         void Doubt(string reason)
         {
             if (!end.AllowUnlisted)
             {
-                throw MigrationManagement.Refused(
-                    $"{reason}, so any number of states may stay behind in '{migration.Other.Name}'. Check which database it "
+                throw MoveManagement.Refused(
+                    $"{reason}, so any number of states may stay behind in '{move.Other.Name}'. Check which database it "
                         + "reads, correct it and finish again, or add --allow-unlisted."
                 );
             }

@@ -8,7 +8,7 @@ namespace Orleans.Raft.Storage.Migration;
 /// The grain storage of a provider that declares a move. It passes each call to the storage that serves, lets it wait
 /// during a switch, and translates the ETags that grains have kept from before (docs/safety/moves.md#move-authority).
 /// </summary>
-internal sealed partial class MigratingGrainStorage(IStateOperations raft, ProviderMigration migration) : IGrainStorage
+internal sealed partial class MovingGrainStorage(IStateOperations raft, ProviderMove move) : IGrainStorage
 {
     // Longer than a switch may take, and shorter than Orleans' response timeout.
     private static readonly TimeSpan PauseLimit = TimeSpan.FromSeconds(20);
@@ -24,7 +24,7 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
     }
 
     // A provider whose groups do not exist yet has no states.
-    private bool MayHideStates => !migration.IsKnownEmpty && migration.State.Epoch == 0 && migration.Family is not null;
+    private bool MayHideStates => !move.IsKnownEmpty && move.State.Epoch == 0 && move.Family is not null;
 
     /// <inheritdoc/>
     public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
@@ -79,7 +79,7 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
     {
         // The grain may stay active until its state is in Raft, without another call of the storage.
         raft.Seams.Leases?.Cover(call.Id.GrainId);
-        if (call.Operation is Operation.Read && migration.Traces.OnRead<T>(call.Id))
+        if (call.Operation is Operation.Read && move.Traces.OnRead<T>(call.Id))
         {
             call.State.RecordExists = false;
             return;
@@ -91,19 +91,19 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
         }
 
         RequireWhole(call);
-        var deadline = Deadline.After(PauseLimit, migration.Time);
+        var deadline = Deadline.After(PauseLimit, move.Time);
         for (var pauses = 0; !await TryAsync(call, cancellationToken); pauses++)
         {
-            migration.Refresh();
+            move.Refresh();
             if (!await deadline.TryPauseAsync(Pauses.After(pauses), cancellationToken))
             {
-                migration.OnFailed(PauseLimit, $"neither it nor '{migration.Other.Name}' serves its states.");
+                move.OnFailed(PauseLimit, $"neither it nor '{move.Other.Name}' serves its states.");
                 throw new RaftUnavailableException(
-                    $"State {call.Id}: neither '{migration.Other.Name}' nor '{migration.Provider}' has served it within "
+                    $"State {call.Id}: neither '{move.Other.Name}' nor '{move.Provider}' has served it within "
                         + $"{PauseLimit}. Nothing was done. "
                         + (
-                            migration.State.Epoch == 0
-                                ? $"A Raft cluster has taken over the states of '{migration.Other.Name}', and this "
+                            move.State.Epoch == 0
+                                ? $"A Raft cluster has taken over the states of '{move.Other.Name}', and this "
                                     + "silo knows "
                                     + "of no such move. If this cluster was restored from a backup that was "
                                     + "taken after "
@@ -117,17 +117,17 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
 
     private async Task<bool> TryAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
-        if (migration.State.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft)
+        if (move.State.Phase is RaftMovePhase.Moving or RaftMovePhase.InRaft)
         {
             if (!_isKnownCurrent)
             {
-                await migration.RequireNotMovedOutAsync(cancellationToken);
+                await move.RequireNotMovedOutAsync(cancellationToken);
                 _isKnownCurrent = true;
             }
 
             if (
                 call.Operation is Operation.Write
-                && (await migration.Serializers.ChooseAsync(cancellationToken)).For<T>().SerializerId
+                && (await move.Serializers.ChooseAsync(cancellationToken)).For<T>().SerializerId
                     != call.Snapshot?.SerializerId
             )
             {
@@ -135,28 +135,28 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
                 RequireWhole(call = call with { Snapshot = TakeSnapshot(call) });
             }
 
-            migration.Held.Add(call.Id);
+            move.Held.Add(call.Id);
             return await TryRaftAsync(call, cancellationToken);
         }
 
         // Counted before the phase is read, so that a silo which has confirmed a switch begins no further call.
-        migration.CountOpenCalls(1);
-        var began = migration.Time.GetTimestamp();
+        move.CountOpenCalls(1);
+        var began = move.Time.GetTimestamp();
         try
         {
-            return migration.State.Phase is RaftMovePhase.InOther && await TryOtherAsync(call, cancellationToken);
+            return move.State.Phase is RaftMovePhase.InOther && await TryOtherAsync(call, cancellationToken);
         }
         catch (Exception exception) when (exception is not (InconsistentStateException or OperationCanceledException))
         {
             // Its message may have keys, or a connection string.
             var error =
-                $"its states are in '{migration.Other.Name}', and a call there has thrown {exception.GetType().Name}.";
-            migration.OnFailed(migration.Time.GetElapsedTime(began), error);
+                $"its states are in '{move.Other.Name}', and a call there has thrown {exception.GetType().Name}.";
+            move.OnFailed(move.Time.GetElapsedTime(began), error);
             throw;
         }
         finally
         {
-            migration.CountOpenCalls(-1);
+            move.CountOpenCalls(-1);
         }
     }
 
@@ -164,14 +164,14 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
     // Null if the other storage takes the call at once, or would store more than these bytes have.
     private SerializedState? TakeSnapshot<T>(Call<T> call)
     {
-        var phase = migration.State.Phase;
+        var phase = move.State.Phase;
         var state = call.State.State;
-        var writer = migration.Serializers.LikelyWriter.For<T>();
+        var writer = move.Serializers.LikelyWriter.For<T>();
         if (
             phase is RaftMovePhase.InOther
-            && migration.Other.IsHeld
+            && move.Other.IsHeld
             && !MayHideStates
-            && !MigrationETags.IsOfRaft(call.State.ETag)
+            && !MoveETags.IsOfRaft(call.State.ETag)
         )
         {
             return null;
@@ -183,7 +183,7 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
             return
                 phase is RaftMovePhase.Moving or RaftMovePhase.InRaft
                 || StateComparison
-                    .FindChanged(state, writer.Deserialize<T>(payload), migration.Options.TransientMembers)
+                    .FindChanged(state, writer.Deserialize<T>(payload), move.Options.TransientMembers)
                     .Count == 0
                 ? new(writer.SerializerId, payload)
                 : null;
@@ -198,14 +198,14 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
     // A member that had its default in all stored states has passed the rehearsal, and the way back would lose it.
     private void RequireWhole<T>(Call<T> call)
     {
-        if (call.Snapshot is not { } bytes || migration.State is not { Phase: RaftMovePhase.Moving, IsOutward: false })
+        if (call.Snapshot is not { } bytes || move.State is not { Phase: RaftMovePhase.Moving, IsOutward: false })
         {
             return;
         }
 
-        var writer = migration.Serializers.Of(bytes.SerializerId);
+        var writer = move.Serializers.Of(bytes.SerializerId);
         var lost = FindLost(call.State.State, bytes.Payload);
-        if (lost.Count > 0 && migration.Other.Serializer is { } other)
+        if (lost.Count > 0 && move.Other.Serializer is { } other)
         {
             // Only what the other storage would have kept counts, as in the rehearsal and the copy.
             var kept = other.Deserialize<T>(other.Serialize(call.State.State));
@@ -215,16 +215,16 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
         if (lost.Count > 0)
         {
             var refusal = new RaftException(
-                $"State {call.Id} was not written, because '{migration.Provider}' would lose or change "
+                $"State {call.Id} was not written, because '{move.Provider}' would lose or change "
                     + $"{string.Join(", ", lost.Keys)}. Give each member an [Id(…)], or add it to "
                     + "RaftGrainStorageOptions.TransientMembers. Until then, you can go back with the move."
             );
-            LogRefused(migration.Logger, refusal.Message);
+            LogRefused(move.Logger, refusal.Message);
             throw refusal;
         }
 
         SortedDictionary<string, string> FindLost(T? state, BinaryData payload) =>
-            StateComparison.FindChanged(state, writer.Deserialize<T>(payload), migration.Options.TransientMembers);
+            StateComparison.FindChanged(state, writer.Deserialize<T>(payload), move.Options.TransientMembers);
     }
 
     private async Task<bool> TryRaftAsync<T>(Call<T> call, CancellationToken cancellationToken)
@@ -237,7 +237,7 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
         }
         catch (Exception exception) when (exception is InconsistentStateException || GateRefusal.Is(exception))
         {
-            var found = await migration.Transfer.EnsureAsync(call.Id, StateClass.Of<T>(), cancellationToken);
+            var found = await move.Transfer.EnsureAsync(call.Id, StateClass.Of<T>(), cancellationToken);
             if (!found.Gate.IsServing)
             {
                 // The ETag cannot be translated yet, and would conflict with a copy that is stored before the next
@@ -247,11 +247,11 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
 
             if (
                 found.Record is { Operation: var operation } record
-                && MigrationETags.IsCopy(operation)
-                && MigrationETags.StandsFor(etag, operation.Process, found.Mirrored)
+                && MoveETags.IsCopy(operation)
+                && MoveETags.StandsFor(etag, operation.Process, found.Mirrored)
             )
             {
-                etag = MigrationETags.WithCopies($"{record.Version}", [operation]);
+                etag = MoveETags.WithCopies($"{record.Version}", [operation]);
             }
             else if (found.Record is null && await StandsForAbsenceAsync(call, found, cancellationToken))
             {
@@ -271,16 +271,16 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
     }
 
     // A listing need not name cleared rows, so Raft may have no record for the ETag that a grain got with its clear.
-    private async Task<bool> StandsForAbsenceAsync<T>(Call<T> call, MigratedRecord found, CancellationToken token)
+    private async Task<bool> StandsForAbsenceAsync<T>(Call<T> call, MovedRecord found, CancellationToken token)
     {
         var etag = call.State.ETag;
         try
         {
-            return MigrationETags.StandsFor(etag, MigrationETags.HashOf(null), found.Mirrored)
+            return MoveETags.StandsFor(etag, MoveETags.HashOf(null), found.Mirrored)
                 || (
                     !call.State.RecordExists
-                    && await migration.Other.ReadAsync<T>(call.Id, token) is { RecordExists: false } row
-                    && MigrationETags.StandsFor(etag, MigrationETags.HashOf(row.ETag), found.Mirrored)
+                    && await move.Other.ReadAsync<T>(call.Id, token) is { RecordExists: false } row
+                    && MoveETags.StandsFor(etag, MoveETags.HashOf(row.ETag), found.Mirrored)
                 );
         }
         catch (RaftUnavailableException)
@@ -301,7 +301,7 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
         var id = call.Id;
         var state = call.State;
         var copies = WritePrecondition.Parse(state.ETag).Operations;
-        state.ETag = MigrationETags.WithoutCopies(state.ETag);
+        state.ETag = MoveETags.WithoutCopies(state.ETag);
         try
         {
             var found = await raft.ReadAsync(id, state, staged: null, cancellationToken);
@@ -309,7 +309,7 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
         }
         finally
         {
-            state.ETag = MigrationETags.WithCopies(state.ETag, copies);
+            state.ETag = MoveETags.WithCopies(state.ETag, copies);
         }
     }
 
@@ -328,7 +328,7 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
         catch (Exception) when (passed.ETag != expected)
         {
             // With an ETag of the other storage, the lost operation can only have met a conflict.
-            if (MigrationETags.IsOfRaft(expected) || string.IsNullOrEmpty(expected))
+            if (MoveETags.IsOfRaft(expected) || string.IsNullOrEmpty(expected))
             {
                 call.State.ETag = passed.ETag;
                 raft.InDoubt.Add(call.State);
@@ -343,19 +343,19 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
 
     private async Task<bool> TryOtherAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {
-        if (await migration.Other.HoldAsync(cancellationToken) is not { } epoch)
+        if (await move.Other.HoldAsync(cancellationToken) is not { } epoch)
         {
             return false;
         }
 
         if (MayHideStates)
         {
-            await migration.RequireEmptyAsync(cancellationToken);
+            await move.RequireEmptyAsync(cancellationToken);
         }
 
         var passed = new GrainState<T>(
             call.Snapshot is { } bytes
-                ? migration.Serializers.Of(bytes.SerializerId).Deserialize<T>(bytes.Payload)!
+                ? move.Serializers.Of(bytes.SerializerId).Deserialize<T>(bytes.Payload)!
                 : call.State.State!
         )
         {
@@ -365,18 +365,16 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
         try
         {
             await (
-                MigrationETags.IsOfRaft(passed.ETag)
-                    ? TranslateAsync(call, passed, cancellationToken)
-                    : Task.CompletedTask
+                MoveETags.IsOfRaft(passed.ETag) ? TranslateAsync(call, passed, cancellationToken) : Task.CompletedTask
             );
-            await PassAsync(migration.Other.Storage, (call.Operation, call.Id), passed, cancellationToken);
+            await PassAsync(move.Other.Storage, (call.Operation, call.Id), passed, cancellationToken);
         }
         catch (InconsistentStateException)
         {
-            if (await migration.Other.HoldAsync(cancellationToken) != epoch)
+            if (await move.Other.HoldAsync(cancellationToken) != epoch)
             {
                 throw new RaftUnavailableException(
-                    $"State {call.Id} was not changed, because '{migration.Other.Name}' no longer served it. Try again."
+                    $"State {call.Id} was not changed, because '{move.Other.Name}' no longer served it. Try again."
                 );
             }
 
@@ -386,7 +384,7 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
         // Only a call that has ended within the lease is known to precede the copy.
         var isValid =
             call.Operation is Operation.Read
-                ? await migration.Other.HoldAsync(cancellationToken) == epoch
+                ? await move.Other.HoldAsync(cancellationToken) == epoch
                 : await ConfirmChangeAsync(call.Id, epoch);
         if (isValid)
         {
@@ -399,10 +397,10 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
     private async Task<bool> ConfirmChangeAsync(RaftStateId id, long epoch)
     {
         var doubt =
-            $"State {id} was changed in '{migration.Other.Name}', which may no longer have served it. Read it again.";
+            $"State {id} was changed in '{move.Other.Name}', which may no longer have served it. Read it again.";
         try
         {
-            return await migration.Other.HoldAsync(CancellationToken.None) == epoch
+            return await move.Other.HoldAsync(CancellationToken.None) == epoch
                 ? true
                 : throw new OutcomeUnknownException(doubt);
         }
@@ -421,19 +419,15 @@ internal sealed partial class MigratingGrainStorage(IStateOperations raft, Provi
             return;
         }
 
-        var found = await migration.Other.ReadAsync<T>(call.Id, cancellationToken);
+        var found = await move.Other.ReadAsync<T>(call.Id, cancellationToken);
         var etag = passed.ETag;
-        var hash = MigrationETags.HashOf(found.ETag);
+        var hash = MoveETags.HashOf(found.ETag);
         (passed.ETag, passed.RecordExists) =
-            MigrationETags.StandsFor(etag, hash, migration.Held.Find(call.Id))
-            || MigrationETags.StandsFor(
-                etag,
-                hash,
-                (await migration.Groups.ReadAsync(call.Id, cancellationToken)).Mirrored
-            )
+            MoveETags.StandsFor(etag, hash, move.Held.Find(call.Id))
+            || MoveETags.StandsFor(etag, hash, (await move.Groups.ReadAsync(call.Id, cancellationToken)).Mirrored)
                 ? (found.ETag, found.RecordExists)
                 : throw new InconsistentStateException(
-                    $"State {call.Id} in '{migration.Other.Name}' is no longer the one with the ETag {etag}. Read it again.",
+                    $"State {call.Id} in '{move.Other.Name}' is no longer the one with the ETag {etag}. Read it again.",
                     found.ETag,
                     etag
                 );

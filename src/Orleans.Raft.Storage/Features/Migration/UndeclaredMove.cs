@@ -11,21 +11,21 @@ namespace Orleans.Raft.Storage.Migration;
 /// A move that the cluster has recorded, on a silo that does not declare it. The silo cannot reach the other storage, and
 /// the groups refuse the states that are there, until the move is declared again or given up.
 /// </summary>
-internal sealed class UndeclaredMigration(string provider, IServiceProvider services)
+internal sealed class UndeclaredMove(string provider, IServiceProvider services)
 {
     public IEnumerable<Finding> Report()
     {
         if (
             ClusterMetadataStore.Of(services) is { } metadataStore
             && services.GetRequiredService<IFeatureHost>() is { IsOpen: true } local
-            && metadataStore.Known.MigrationOf(provider)
+            && metadataStore.Known.MoveOf(provider)
                 is ({ Phase: not RaftMovePhase.InRaft } or { IsAbandoned: true, IsSettled: false })
-                    and var migrationState
+                    and var moveState
         )
         {
             var text = $"The move of '{provider}' is not declared on {local.Silo}";
             var remedy = Remedies.MoveUndeclared(provider);
-            yield return migrationState.Phase is RaftMovePhase.Moving
+            yield return moveState.Phase is RaftMovePhase.Moving
                 ? Finding.Degraded($"{text}, which therefore neither copies nor mirrors states.", remedy)
                 : Finding.Unavailable($"{text}, where calls fail because another storage has the states.", remedy);
         }
@@ -36,46 +36,46 @@ internal sealed class UndeclaredMigration(string provider, IServiceProvider serv
     public async Task AbandonAsync(CancellationToken cancellationToken)
     {
         var metadataStore = services.GetRequiredService<ClusterMetadataStore>();
-        var migrationState = (await metadataStore.ReadAsync(cancellationToken)).MigrationOf(provider);
-        if (migrationState is not { IsAbandoned: true })
+        var moveState = (await metadataStore.ReadAsync(cancellationToken)).MoveOf(provider);
+        if (moveState is not { IsAbandoned: true })
         {
-            if (await WhyNotAsync(migrationState) is { } reason)
+            if (await WhyNotAsync(moveState) is { } reason)
             {
-                throw MigrationManagement.Refused(reason);
+                throw MoveManagement.Refused(reason);
             }
 
-            var next = migrationState!.Then(RaftMovePhase.InRaft) with
+            var next = moveState!.Then(RaftMovePhase.InRaft) with
             {
-                Epoch = migrationState.GateEpoch + 1,
+                Epoch = moveState.GateEpoch + 1,
                 IsAbandoned = true,
             };
-            migrationState = await ChangeAsync(migrationState, next);
+            moveState = await ChangeAsync(moveState, next);
         }
 
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
-        var groups = new MigrationGroups(new(serviceId, provider, services.GetRequiredService<IRaftGroupFactory>()));
-        await groups.SetAsync(MigrationGroups.GateOf(migrationState, MigrationStage.Open), cancellationToken);
-        await ChangeAsync(migrationState, migrationState with { IsSettled = true });
+        var groups = new MoveGroups(new(serviceId, provider, services.GetRequiredService<IRaftGroupFactory>()));
+        await groups.SetAsync(MoveGroups.GateOf(moveState, MoveStage.Open), cancellationToken);
+        await ChangeAsync(moveState, moveState with { IsSettled = true });
 
-        async Task<MigrationState> ChangeAsync(MigrationState from, MigrationState to)
+        async Task<MoveState> ChangeAsync(MoveState from, MoveState to)
         {
             var (metadata, _) = await metadataStore.ChangeAsync(
-                all => all.MigrationOf(provider) == from ? all.WithMigration(provider, to) : all,
+                all => all.MoveOf(provider) == from ? all.WithMove(provider, to) : all,
                 cancellationToken
             );
-            return metadata.MigrationOf(provider) == to ? to : throw MigrationManagement.Superseded();
+            return metadata.MoveOf(provider) == to ? to : throw MoveManagement.Superseded();
         }
     }
 
-    private async Task<string?> WhyNotAsync(MigrationState? migrationState) =>
-        migrationState switch
+    private async Task<string?> WhyNotAsync(MoveState? moveState) =>
+        moveState switch
         {
             null or { Phase: RaftMovePhase.InRaft } => $"No other storage has the states of '{provider}'.",
             { HasCopies: true } =>
                 "Raft keeps copies of the states. Declare the move again, and resume it or discard them.",
             not { Phase: RaftMovePhase.InOther, IsSettled: true } =>
                 "The move is under way. Declare it again, and finish it or go back.",
-            _ => (await new MigrationPeers(provider, services.GetRequiredService<IFeatureHost>().Peers).AskAsync())
+            _ => (await new MovePeers(provider, services.GetRequiredService<IFeatureHost>().Peers).AskAsync())
                 .Where(static one => !one.IsUndeclared)
                 .Select(static one =>
                     $"The silo {one.Silo} may still use the other storage. Remove the move from all silos."

@@ -8,35 +8,35 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Storage.Migration;
 
 /// <summary>Runs a provider's move on a silo that declares it, and answers the other silos.</summary>
-internal sealed class MigrationHost
+internal sealed class MoveHost
 {
-    private static readonly TimeSpan QuietLimit = MigrationPeers.Timeout * 3 / 4;
+    private static readonly TimeSpan QuietLimit = MovePeers.Timeout * 3 / 4;
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
-    private readonly MigrationDriver _driver;
-    private readonly MigrationMirror _mirror;
+    private readonly MoveDriver _driver;
+    private readonly MoveMirror _mirror;
 
-    public MigrationHost(ProviderMigration migration)
+    public MoveHost(ProviderMove move)
     {
-        var peers = migration.Peers;
-        Migration = migration;
-        Management = new(migration, peers);
-        _driver = new(migration, peers);
-        _mirror = new(migration);
+        var peers = move.Peers;
+        Move = move;
+        Management = new(move, peers);
+        _driver = new(move, peers);
+        _mirror = new(move);
     }
 
-    public ProviderMigration Migration { get; }
+    public ProviderMove Move { get; }
 
-    public MigrationManagement Management { get; }
+    public MoveManagement Management { get; }
 
     /// <summary>Registers what a provider needs if its options turn out to declare a move.</summary>
     public static void Add(
         IServiceCollection services,
         string name,
-        Func<IServiceProvider, string, ProviderMigration> create
+        Func<IServiceProvider, string, ProviderMove> create
     )
     {
-        services.AddKeyedSingleton(name, (provider, _) => new MigrationHost(create(provider, name)));
+        services.AddKeyedSingleton(name, (provider, _) => new MoveHost(create(provider, name)));
         services.AddKeyedSingleton<IRaftMoveManagement>(name, (provider, _) =>
             Find(provider, name)?.Management
             ?? throw new RaftException(
@@ -48,10 +48,10 @@ internal sealed class MigrationHost
     }
 
     /// <summary>The host of a provider's move; null if this silo declares none.</summary>
-    public static MigrationHost? Find(IServiceProvider services, string name) =>
-        services.GetKeyedService<IMigrationOptions>(name)?.Move is null
+    public static MoveHost? Find(IServiceProvider services, string name) =>
+        services.GetKeyedService<IMoveOptions>(name)?.Move is null
             ? null
-            : services.GetRequiredKeyedService<MigrationHost>(name);
+            : services.GetRequiredKeyedService<MoveHost>(name);
 
     /// <summary>Requires that a provider's groups have all its states, as listings, exports and imports assume.</summary>
     /// <exception cref="RaftException">Another storage has some or all of them.</exception>
@@ -72,17 +72,17 @@ internal sealed class MigrationHost
     {
         if (Find(services, name) is { } host)
         {
-            return host.Migration.State.IsWhole;
+            return host.Move.State.IsWhole;
         }
 
         return ClusterMetadataStore.Of(services) is not { } metadataStore
             || !services.GetRequiredService<IFeatureHost>().IsOpen
-            || metadataStore.Known.MigrationOf(name) is not { IsWhole: false };
+            || metadataStore.Known.MoveOf(name) is not { IsWhole: false };
     }
 
     private static async Task<PeerAnswer> AnswerAsync(IServiceProvider services, PeerRequest request)
     {
-        var question = JsonSerializer.Deserialize<MigrationStatusQuery>(request.Move, JsonSerializerOptions.Web)!;
+        var question = JsonSerializer.Deserialize<MoveStatusQuery>(request.Move, JsonSerializerOptions.Web)!;
         return new()
         {
             Move = Find(services, question.Provider) is { } host
@@ -91,12 +91,12 @@ internal sealed class MigrationHost
         };
     }
 
-    private async Task<MigrationActivity> AnswerAsync(MigrationStatusQuery question)
+    private async Task<MoveActivity> AnswerAsync(MoveStatusQuery question)
     {
         if (question.Follows)
         {
-            using var limit = new CancellationTokenSource(MigrationPeers.Timeout, Migration.Time);
-            await Migration.ReadMigrationStateAsync(limit.Token);
+            using var limit = new CancellationTokenSource(MovePeers.Timeout, Move.Time);
+            await Move.ReadMoveStateAsync(limit.Token);
         }
 
         if (question.Hurries)
@@ -107,41 +107,38 @@ internal sealed class MigrationHost
         if (question.AwaitsQuiet)
         {
             await Deadline
-                .After(QuietLimit, Migration.Time)
-                .UntilAsync(() => !Migration.HasOpenCalls, PollInterval, CancellationToken.None);
+                .After(QuietLimit, Move.Time)
+                .UntilAsync(() => !Move.HasOpenCalls, PollInterval, CancellationToken.None);
         }
 
-        if (
-            question.Checks
-            && Migration.State is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning } migrationState
-        )
+        if (question.Checks && Move.State is { Phase: RaftMovePhase.Moving or RaftMovePhase.Returning } moveState)
         {
-            using var limit = new CancellationTokenSource(MigrationPeers.Timeout, Migration.Time);
-            await Migration.Monitor.CheckAsync(migrationState, limit.Token);
+            using var limit = new CancellationTokenSource(MovePeers.Timeout, Move.Time);
+            await Move.Monitor.CheckAsync(moveState, limit.Token);
         }
         else if (question.Checks)
         {
-            await Migration.Held.LoadAsync().WaitAsync(MigrationPeers.Timeout, Migration.Time);
+            await Move.Held.LoadAsync().WaitAsync(MovePeers.Timeout, Move.Time);
         }
 
-        RaftMoveProblem[] finding = Migration.Monitor.Finding is var (cause, _, advice)
+        RaftMoveProblem[] finding = Move.Monitor.Finding is var (cause, _, advice)
             ? [new(null, $"The move is stuck, because {cause}. {advice}")]
             : [];
         RaftMoveProblem[] failure = _driver.Failure is { } reason ? [new(null, reason)] : [];
         return new(
-            Migration.Declared.IsOutward,
+            Move.Declared.IsOutward,
             _driver.Copy,
             [.. finding, .. failure, .. _mirror.Problems],
-            Migration.Inserts.Awaited
+            Move.Inserts.Awaited
         );
     }
 
     // The causes may name grains, so only the move's own status has them.
     private IEnumerable<Finding> Report()
     {
-        var provider = $"'{Migration.Provider}'";
-        var other = $"'{Migration.Other.Name}'";
-        if (Migration.Monitor.Finding is var (cause, failsCalls, _))
+        var provider = $"'{Move.Provider}'";
+        var other = $"'{Move.Other.Name}'";
+        if (Move.Monitor.Finding is var (cause, failsCalls, _))
         {
             var text = $"The move of {provider} is stuck, because {cause}.";
             yield return failsCalls
@@ -149,10 +146,10 @@ internal sealed class MigrationHost
                 : Finding.Degraded(text, Remedies.MoveStuck());
         }
 
-        if (_driver.Stuck is { } migrationState)
+        if (_driver.Stuck is { } moveState)
         {
             var work =
-                migrationState.Phase is RaftMovePhase.Moving
+                moveState.Phase is RaftMovePhase.Moving
                     ? $"the pass through the states of {other}"
                     : "its present step";
             yield return Finding.Degraded(
@@ -175,7 +172,7 @@ internal sealed class MigrationHost
             IHealthFindings
     {
         IEnumerable<Finding> IHealthFindings.Find() =>
-            Find(services, name)?.Report() ?? new UndeclaredMigration(name, services).Report();
+            Find(services, name)?.Report() ?? new UndeclaredMove(name, services).Report();
 
         public void Participate(ISiloLifecycle observer)
         {
@@ -188,12 +185,12 @@ internal sealed class MigrationHost
             peers.Answer(PeerRequest.QuestionOneofCase.Move, request => AnswerAsync(services, request));
 
             // Grains wait for a switch from their silo's start on, and until its stop has deactivated them.
-            var work = new BackgroundWork(host.Migration.Time);
-            work.RunFrom(observer, $"{nameof(MigrationHost)} {name}", SiloStages.UseOtherStorages, () =>
+            var work = new BackgroundWork(host.Move.Time);
+            work.RunFrom(observer, $"{nameof(MoveHost)} {name}", SiloStages.UseOtherStorages, () =>
                 Task.WhenAll(
                     host._driver.RunAsync(work.Stopping),
                     host._mirror.RunAsync(work.Stopping),
-                    host.Migration.Monitor.RunAsync(work.Stopping)
+                    host.Move.Monitor.RunAsync(work.Stopping)
                 )
             );
         }

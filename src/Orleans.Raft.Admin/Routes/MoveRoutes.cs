@@ -6,7 +6,7 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Admin;
 
 /// <summary>Moves a provider's states from or to another grain storage.</summary>
-internal sealed class MigrationRoutes : IAdminRoutes
+internal sealed class MoveRoutes : IAdminRoutes
 {
     private const string GoesOn = "A switch that has begun is completed or undone. See 'orleans-raft move status'.";
     private const string WillKeepCopies = "Raft will keep its copies until you discard them.";
@@ -29,15 +29,15 @@ internal sealed class MigrationRoutes : IAdminRoutes
             AdminRoute.Post("moves/abandon", Abandon),
         ];
 
-    private static MigrationHost[] Select(AdminCall call) =>
+    private static MoveHost[] Select(AdminCall call) =>
         [
             .. StateStore
                 .Select(call.Silo.Services, call.Optional("provider"))
-                .Select(store => MigrationHost.Find(call.Silo.Services, store.Provider))
-                .OfType<MigrationHost>(),
+                .Select(store => MoveHost.Find(call.Silo.Services, store.Provider))
+                .OfType<MoveHost>(),
         ];
 
-    private static MigrationHost Choose(AdminCall call) =>
+    private static MoveHost Choose(AdminCall call) =>
         Select(call) switch
         {
             [var only] => only,
@@ -47,14 +47,14 @@ internal sealed class MigrationRoutes : IAdminRoutes
             ),
             var several => throw new AdminException(
                 400,
-                $"Name one of the providers {string.Join(", ", several.Select(static one => one.Migration.Provider))}."
+                $"Name one of the providers {string.Join(", ", several.Select(static one => one.Move.Provider))}."
             ),
         };
 
     private static async Task<object?> ListAsync(AdminCall call) =>
         new { Moves = await Task.WhenAll(Select(call).Select(host => DescribeAsync(call, host))) };
 
-    private static async Task<object?> DescribeAsync(AdminCall call, MigrationHost host)
+    private static async Task<object?> DescribeAsync(AdminCall call, MoveHost host)
     {
         var status = await host.Management.GetStatusAsync(call.Aborted);
         var maySee = call.Caller.Rights.HasFlag(AdminRights.States);
@@ -72,7 +72,7 @@ internal sealed class MigrationRoutes : IAdminRoutes
             status.Failed,
             status.Pending,
             status.Unlisted,
-            host.Migration.Declared.ListsAll,
+            host.Move.Declared.ListsAll,
             Summary = SummaryOf(status.Phase, status.IsSettled, status.IsOutward, status.OtherProvider)
                 + OutlookOf(status)
                 + (status.HasCopies ? KeepsCopies : ""),
@@ -222,11 +222,11 @@ internal sealed class MigrationRoutes : IAdminRoutes
         string kind,
         string title,
         Func<IRaftMoveManagement, Func<IProgress<RaftMoveReport>, CancellationToken, Task<RaftMoveReport>>> run,
-        Func<ProviderMigration, RaftMoveReport, string> describe
+        Func<ProviderMove, RaftMoveReport, string> describe
     )
     {
         var host = Choose(call);
-        return Run(call, kind, $"{title} '{host.Migration.Provider}'", async job =>
+        return Run(call, kind, $"{title} '{host.Move.Provider}'", async job =>
         {
             job.Aftermath = "";
             var report = await run(host.Management)(new Counts(job), job.Token);
@@ -236,11 +236,11 @@ internal sealed class MigrationRoutes : IAdminRoutes
                 job.KeepState(new { report.Problems });
                 throw new AdminException(
                     409,
-                    $"{MessageText.Count(report.Failed, "state")} failed the check. {describe(host.Migration, report)}"
+                    $"{MessageText.Count(report.Failed, "state")} failed the check. {describe(host.Move, report)}"
                 );
             }
 
-            return describe(host.Migration, report);
+            return describe(host.Move, report);
         });
     }
 
@@ -266,7 +266,7 @@ internal sealed class MigrationRoutes : IAdminRoutes
     {
         var provider = Confirmed(call, "abandon").Required("provider");
         var services = call.Silo.Services;
-        var move = new UndeclaredMigration(StateStore.Select(services, provider).Single().Provider, services);
+        var move = new UndeclaredMove(StateStore.Select(services, provider).Single().Provider, services);
         return Run(call, "abandon", $"Give up the move of '{provider}'", async job =>
         {
             job.Aftermath = "The command can be repeated.";
@@ -318,17 +318,17 @@ internal sealed class MigrationRoutes : IAdminRoutes
     )
     {
         var host = Choose(call);
-        return Run(call, kind, $"{title} '{host.Migration.Provider}'", async job =>
+        return Run(call, kind, $"{title} '{host.Move.Provider}'", async job =>
         {
             job.Aftermath = GoesOn;
             job.Report(0, 0, "Switching. 'orleans-raft move status' shows the phase.");
             await run(host.Management, job);
 
             // Not from the groups, whose failure would make a completed switch look as if it had failed.
-            var move = host.Migration;
-            var migrationState = host.Migration.State;
-            return SummaryOf(migrationState.Phase, migrationState.IsSettled, move.Declared.IsOutward, move.Other.Name)
-                + (migrationState.HasCopies ? KeepsCopies : "")
+            var move = host.Move;
+            var moveState = host.Move.State;
+            return SummaryOf(moveState.Phase, moveState.IsSettled, move.Declared.IsOutward, move.Other.Name)
+                + (moveState.HasCopies ? KeepsCopies : "")
                 + string.Concat(remarks ?? []);
         });
     }

@@ -12,27 +12,26 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Migration;
 
-/// <summary>What the parts of a provider's migration have in common on one silo.</summary>
+/// <summary>What the parts of a provider's move have in common on one silo.</summary>
 /// <remarks>
 /// <para>
-/// A migration takes a provider's states from another grain storage into Raft, or out of it, while grains use them. The
-/// public API, the messages and the stored names call it a move of states. It moves no replica. A
-/// <see cref="MigrationState"/> in the catalog has its phase. <see cref="MigrationManagement"/> changes it for an
-/// operator, and the <see cref="MigrationDriver"/> carries each phase out. <c>MigratingGrainStorage</c> sends the
+/// A move takes a provider's states from another grain storage into Raft, or out of it, while grains use them. It moves
+/// no replica. A <see cref="MoveState"/> in the catalog has its phase. <see cref="MoveManagement"/> changes it
+/// for an operator, and the <see cref="MoveDriver"/> carries each phase out. <c>MovingGrainStorage</c> sends the
 /// grains' calls to the storage that serves.
 /// </para>
 /// <para>
 /// A silo may have an outdated phase, so safety does not depend on it. The groups have gates
-/// (<see cref="MigrationRows"/>), and the other storage has a marker (<see cref="NonRaftStorage"/>). While Raft serves,
-/// <see cref="StateTransfer"/> copies each state before its first use, and the <see cref="MigrationMirror"/> writes
-/// each change back. Neither the other storage nor its listing is trusted: <see cref="MigrationMonitor"/> notices lost
-/// writes, and <see cref="MigrationCheck"/> compares before the end.
+/// (<see cref="MoveRows"/>), and the other storage has a marker (<see cref="NonRaftStorage"/>). While Raft serves,
+/// <see cref="StateTransfer"/> copies each state before its first use, and the <see cref="MoveMirror"/> writes
+/// each change back. Neither the other storage nor its listing is trusted: <see cref="MoveMonitor"/> notices lost
+/// writes, and <see cref="MoveCheck"/> compares before the end.
 /// </para>
 /// </remarks>
-internal sealed class ProviderMigration
+internal sealed class ProviderMove
 {
     /// <summary>The weight of the work on one state for the pacer.</summary>
-    public const double StateWeight = 1.0 / MigrationPass.DefaultParallelism;
+    public const double StateWeight = 1.0 / MovePass.DefaultParallelism;
 
     /// <summary>Failures that have gone on for so long are reported in the health status.</summary>
     public static readonly TimeSpan StuckLimit = TimeSpan.FromSeconds(10);
@@ -45,9 +44,9 @@ internal sealed class ProviderMigration
     private StorageProbe? _probe;
     private int _openCalls;
 
-    public ProviderMigration(
+    public ProviderMove(
         string provider,
-        IMigrationOptions options,
+        IMoveOptions options,
         (GroupRouter Router, StateSerializers Serializers, ICheckedSerializer Foreign) parts,
         IServiceProvider services
     )
@@ -59,7 +58,7 @@ internal sealed class ProviderMigration
         (Router, Serializers, Foreign) = parts;
         _host = services.GetRequiredService<IFeatureHost>();
         MetadataStore = services.GetRequiredService<ClusterMetadataStore>();
-        Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategories.Migration);
+        Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategories.Move);
         var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
         Other = new(Declared.OtherProvider, other, provider, Time);
         Groups = new(Router);
@@ -73,7 +72,7 @@ internal sealed class ProviderMigration
 
     public string Provider { get; }
 
-    public IMigrationOptions Options { get; }
+    public IMoveOptions Options { get; }
 
     public RaftMove Declared { get; }
 
@@ -91,7 +90,7 @@ internal sealed class ProviderMigration
 
     public NonRaftStorage Other { get; }
 
-    public MigrationGroups Groups { get; }
+    public MoveGroups Groups { get; }
 
     public StateTypeResolver Classes { get; }
 
@@ -99,7 +98,7 @@ internal sealed class ProviderMigration
 
     public MirrorInsertGate Inserts { get; }
 
-    public MigrationMonitor Monitor { get; }
+    public MoveMonitor Monitor { get; }
 
     public OutstandingETags Held { get; }
 
@@ -119,12 +118,12 @@ internal sealed class ProviderMigration
 
     public Pacer Pacer => _host.Pacer;
 
-    public MigrationPeers Peers => field ??= new(Provider, _host.Peers);
+    public MovePeers Peers => field ??= new(Provider, _host.Peers);
 
     public TimeProvider Time => _host.Time;
 
     /// <summary>The move state as this silo knows it. Before the first move, the declaration says which storage serves.</summary>
-    public MigrationState State => StateIn(_host.IsOpen ? MetadataStore.Known : new());
+    public MoveState State => StateIn(_host.IsOpen ? MetadataStore.Known : new());
 
     /// <summary>Whether <see cref="RequireEmptyAsync"/> has passed on this silo.</summary>
     public bool IsKnownEmpty => _isKnownEmpty;
@@ -150,31 +149,28 @@ internal sealed class ProviderMigration
     public void CountOpenCalls(int change) => Interlocked.Add(ref _openCalls, change);
 
     /// <summary>The move state as decided by now.</summary>
-    public async Task<MigrationState> ReadMigrationStateAsync(CancellationToken cancellationToken) =>
+    public async Task<MoveState> ReadMoveStateAsync(CancellationToken cancellationToken) =>
         StateIn(await MetadataStore.ReadAsync(cancellationToken));
 
     /// <summary>Replaces the move state if it is still the given one. Returns whether it has reached the new epoch.</summary>
-    public async Task<bool> TryChangeAsync(MigrationState from, MigrationState to, CancellationToken cancellationToken)
+    public async Task<bool> TryChangeAsync(MoveState from, MoveState to, CancellationToken cancellationToken)
     {
         // Recording the declaration changes nothing that a command has checked.
         var now = await UpdateAsync(
-            migrationState =>
-                migrationState == from || (migrationState.Epoch == 0 && migrationState with { Incarnation = 0 } == from)
+            moveState =>
+                moveState == from || (moveState.Epoch == 0 && moveState with { Incarnation = 0 } == from)
                     ? to
-                    : migrationState,
+                    : moveState,
             cancellationToken
         );
         return now.Epoch > to.Epoch || (now.Epoch == to.Epoch && now.Phase == to.Phase);
     }
 
     /// <summary>Changes the move state atomically, and returns it. The function must leave its own result as it is.</summary>
-    public async Task<MigrationState> UpdateAsync(
-        Func<MigrationState, MigrationState> change,
-        CancellationToken cancellationToken
-    )
+    public async Task<MoveState> UpdateAsync(Func<MoveState, MoveState> change, CancellationToken cancellationToken)
     {
         var (metadata, _) = await MetadataStore.ChangeAsync(
-            all => change(StateIn(all)) is var next && next != StateIn(all) ? all.WithMigration(Provider, next) : all,
+            all => change(StateIn(all)) is var next && next != StateIn(all) ? all.WithMove(Provider, next) : all,
             cancellationToken
         );
         return StateIn(metadata);
@@ -197,13 +193,13 @@ internal sealed class ProviderMigration
         }
 
         await RequireEmptyAsync(cancellationToken);
-        var migrationState = await UpdateAsync(
+        var moveState = await UpdateAsync(
             now => now.Epoch == 0 ? now with { Incarnation = family.Incarnation } : now,
             cancellationToken
         );
-        if (migrationState.Epoch == 0)
+        if (moveState.Epoch == 0)
         {
-            await Groups.SetAsync(MigrationGroups.GateOf(migrationState, MigrationStage.Closed), cancellationToken);
+            await Groups.SetAsync(MoveGroups.GateOf(moveState, MoveStage.Closed), cancellationToken);
         }
 
         return true;
@@ -220,7 +216,7 @@ internal sealed class ProviderMigration
         async Task ReadAfterPauseAsync()
         {
             await Task.Delay(RefreshInterval, Time);
-            await ReadMigrationStateAsync(CancellationToken.None);
+            await ReadMoveStateAsync(CancellationToken.None);
         }
     }
 
@@ -248,7 +244,7 @@ internal sealed class ProviderMigration
         // The move state is read afterwards, because a move that this silo does not know of yet has states too.
         if (
             await FamilyMetadata.FindStatesAsync(Router, cancellationToken) is not []
-            && (await ReadMigrationStateAsync(cancellationToken)).Epoch == 0
+            && (await ReadMoveStateAsync(cancellationToken)).Epoch == 0
         )
         {
             throw new RaftException(
@@ -266,7 +262,7 @@ internal sealed class ProviderMigration
         if (
             State is { Epoch: 0, Phase: RaftMovePhase.InRaft }
             && await Other.ReadMarkerAsync(cancellationToken) is { Turn: > 0, IsMoved: false }
-            && (await ReadMigrationStateAsync(cancellationToken)).Epoch == 0
+            && (await ReadMoveStateAsync(cancellationToken)).Epoch == 0
         )
         {
             throw new RaftException(
@@ -303,14 +299,14 @@ internal sealed class ProviderMigration
             );
     }
 
-    private MigrationState StateIn(ClusterMetadata metadata) =>
-        metadata.MigrationOf(Provider) switch
+    private MoveState StateIn(ClusterMetadata metadata) =>
+        metadata.MoveOf(Provider) switch
         {
-            null => Declared.IsOutward ? MigrationState.InRaft : MigrationState.InOther,
-            { IsAbandoned: true } former when !Declared.IsOutward => MigrationState.InOther with
+            null => Declared.IsOutward ? MoveState.InRaft : MoveState.InOther,
+            { IsAbandoned: true } former when !Declared.IsOutward => MoveState.InOther with
             {
                 FormerEpoch = former.Epoch,
             },
-            var migrationState => migrationState,
+            var moveState => moveState,
         };
 }

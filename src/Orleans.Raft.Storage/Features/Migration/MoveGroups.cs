@@ -6,10 +6,10 @@ using Orleans.Raft.Storage.States;
 
 namespace Orleans.Raft.Storage.Migration;
 
-/// <summary>What a group has of one state during a move, as of one moment; see <see cref="MigrationRows"/>.</summary>
-internal sealed record MigratedRecord(
+/// <summary>What a group has of one state during a move, as of one moment; see <see cref="MoveRows"/>.</summary>
+internal sealed record MovedRecord(
     StateLocation Location,
-    MigrationGate Gate,
+    MoveGate Gate,
     GrainRecord? Record,
     ExpectedVersion PendingVersion,
     MirroredVersion? Mirrored,
@@ -23,17 +23,14 @@ internal sealed record MigratedRecord(
 }
 
 /// <summary>Sends the messages of a move to the provider's groups, and follows their splits.</summary>
-internal sealed class MigrationGroups(GroupRouter router)
+internal sealed class MoveGroups(GroupRouter router)
 {
     private const int ParallelGroups = 128;
 
-    public static MigrationGate GateOf(MigrationState migrationState, MigrationStage stage) =>
-        new(stage, (ulong)migrationState.GateEpoch, (ulong)migrationState.FirstEpoch)
-        {
-            IsWatched = migrationState.IsWatched,
-        };
+    public static MoveGate GateOf(MoveState moveState, MoveStage stage) =>
+        new(stage, (ulong)moveState.GateEpoch, (ulong)moveState.FirstEpoch) { IsWatched = moveState.IsWatched };
 
-    public static IEnumerable<RaftStateId> StatesIn(MigrationAnswer page) =>
+    public static IEnumerable<RaftStateId> StatesIn(MoveAnswer page) =>
         page
             .Parts.Skip(1)
             .Select(static key =>
@@ -43,19 +40,19 @@ internal sealed class MigrationGroups(GroupRouter router)
             );
 
     /// <summary>Reads a state's rows, linearizably.</summary>
-    public async Task<MigratedRecord> ReadAsync(RaftStateId id, CancellationToken cancellationToken)
+    public async Task<MovedRecord> ReadAsync(RaftStateId id, CancellationToken cancellationToken)
     {
         var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
-        var query = new MigrationMessage(MigrationMessageKind.Read, location.Slot, default, location.Key);
+        var query = new MoveMessage(MoveMessageKind.Read, location.Slot, default, location.Key);
         return RecordOf(location, await SendAsync(query, cancellationToken));
     }
 
     /// <summary>Reads a state's rows from a replica that may lag; null if that does not own the state's slot.</summary>
-    public async Task<MigratedRecord?> PeekAsync(RaftStateId id, CancellationToken cancellationToken)
+    public async Task<MovedRecord?> PeekAsync(RaftStateId id, CancellationToken cancellationToken)
     {
         var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
-        var query = new MigrationMessage(MigrationMessageKind.Read, location.Slot, default, location.Key).Encode();
-        var answer = MigrationAnswer.Decode(
+        var query = new MoveMessage(MoveMessageKind.Read, location.Slot, default, location.Key).Encode();
+        var answer = MoveAnswer.Decode(
             location.Group.Id,
             await location.Group.ReadAsync(query, RaftReadOptions.Local, cancellationToken)
         );
@@ -63,15 +60,11 @@ internal sealed class MigrationGroups(GroupRouter router)
     }
 
     /// <summary>Replaces the expected version that a state was found with. False if that has changed.</summary>
-    public async Task<bool> TryMarkAsync(
-        MigratedRecord found,
-        ExpectedVersion next,
-        CancellationToken cancellationToken
-    )
+    public async Task<bool> TryMarkAsync(MovedRecord found, ExpectedVersion next, CancellationToken cancellationToken)
     {
         byte[] body = [.. found.PendingVersion.Encode(), .. next.Encode(), .. found.Location.Key];
         var answer = await SendAsync(
-            new(MigrationMessageKind.SetExpected, found.Location.Slot, found.Gate, body),
+            new(MoveMessageKind.SetExpected, found.Location.Slot, found.Gate, body),
             cancellationToken
         );
         return answer.Result is GrainResult.Written;
@@ -79,17 +72,17 @@ internal sealed class MigrationGroups(GroupRouter router)
 
     /// <summary>Lets the mirror write a state over whatever the other storage has.</summary>
     /// <exception cref="RaftUnavailableException">The state or the gate has changed.</exception>
-    public async Task OverwriteAsync(MigratedRecord found, CancellationToken cancellationToken)
+    public async Task OverwriteAsync(MovedRecord found, CancellationToken cancellationToken)
     {
         // Without expected versions, the smallest unit is the page of a sweep that begins at the state.
-        var page = new MigrationMessage(
-            MigrationMessageKind.Sweep,
+        var page = new MoveMessage(
+            MoveMessageKind.Sweep,
             found.Location.Slot,
             found.Gate,
             RecordRow.KeyOf(found.Location.Key)
         );
         var isDone =
-            found.Gate.Stage is MigrationStage.Copying or MigrationStage.Mirroring
+            found.Gate.Stage is MoveStage.Copying or MoveStage.Mirroring
             && (
                 found.Gate.IsWatched
                     ? await TryMarkAsync(found, ExpectedVersion.Any, cancellationToken)
@@ -103,23 +96,23 @@ internal sealed class MigrationGroups(GroupRouter router)
 
     /// <summary>Gives all groups a gate.</summary>
     /// <exception cref="RaftException">A group has a later one.</exception>
-    public Task SetAsync(MigrationGate gate, CancellationToken cancellationToken) =>
-        WalkAtOnceAsync(new(MigrationMessageKind.Set, 0, gate, default), static _ => true, cancellationToken);
+    public Task SetAsync(MoveGate gate, CancellationToken cancellationToken) =>
+        WalkAtOnceAsync(new(MoveMessageKind.Set, 0, gate, default), static _ => true, cancellationToken);
 
     /// <summary>Lets all groups do what a gate's stage requires with the rows of some tables.</summary>
     /// <exception cref="RaftException">A group has another gate.</exception>
-    public async Task SweepAsync(MigrationGate gate, byte[] tables, CancellationToken cancellationToken)
+    public async Task SweepAsync(MoveGate gate, byte[] tables, CancellationToken cancellationToken)
     {
         foreach (var table in tables)
         {
-            await WalkAsync(new(MigrationMessageKind.Sweep, 0, gate, (byte[])[table]), SlotMap.All, cancellationToken)
+            await WalkAsync(new(MoveMessageKind.Sweep, 0, gate, (byte[])[table]), SlotMap.All, cancellationToken)
                 .CountAsync(cancellationToken);
         }
     }
 
     /// <summary>The states that have a row in a table. During a split, some may come twice.</summary>
     public IAsyncEnumerable<RaftStateId> ListAsync(byte table, CancellationToken cancellationToken) =>
-        WalkAsync(new(MigrationMessageKind.Keys, 0, default, (byte[])[table]), SlotMap.All, cancellationToken)
+        WalkAsync(new(MoveMessageKind.Keys, 0, default, (byte[])[table]), SlotMap.All, cancellationToken)
             .SelectMany(StatesIn);
 
     /// <summary>Counts the rows of a table, up to a limit.</summary>
@@ -130,13 +123,13 @@ internal sealed class MigrationGroups(GroupRouter router)
     public async Task<int> CountAsync(
         byte table,
         int most,
-        Action<MigrationAnswer>? onPage,
+        Action<MoveAnswer>? onPage,
         CancellationToken cancellationToken
     )
     {
         var count = 0;
         await WalkAtOnceAsync(
-            new(MigrationMessageKind.Keys, 0, default, (byte[])[table]),
+            new(MoveMessageKind.Keys, 0, default, (byte[])[table]),
             page =>
             {
                 onPage?.Invoke(page);
@@ -148,16 +141,16 @@ internal sealed class MigrationGroups(GroupRouter router)
     }
 
     /// <summary>Sends a message to the group that owns its slot.</summary>
-    public async Task<MigrationAnswer> SendAsync(MigrationMessage message, CancellationToken cancellationToken)
+    public async Task<MoveAnswer> SendAsync(MoveMessage message, CancellationToken cancellationToken)
     {
         var owners = await router.OwnersAsync(cancellationToken);
         var bytes = message.Encode();
         for (SlotOwnerWait? wait = null; ; )
         {
             var group = owners[message.Slot];
-            var answer = MigrationAnswer.Decode(
+            var answer = MoveAnswer.Decode(
                 group.Id,
-                message.Kind is MigrationMessageKind.Read or MigrationMessageKind.Keys
+                message.Kind is MoveMessageKind.Read or MoveMessageKind.Keys
                     ? await group.ReadAsync(bytes, RaftReadOptions.Linearizable, cancellationToken)
                     : await group.ProposeAsync(bytes, cancellationToken)
             );
@@ -170,7 +163,7 @@ internal sealed class MigrationGroups(GroupRouter router)
         }
     }
 
-    private static MigratedRecord RecordOf(StateLocation location, MigrationAnswer answer)
+    private static MovedRecord RecordOf(StateLocation location, MoveAnswer answer)
     {
         var record = answer.Parts[0];
         var pending = answer.Parts[1];
@@ -188,8 +181,8 @@ internal sealed class MigrationGroups(GroupRouter router)
 
     // Calls wait during a switch, which must therefore not take a round trip for each group.
     private async Task WalkAtOnceAsync(
-        MigrationMessage first,
-        Func<MigrationAnswer, bool> wantsMore,
+        MoveMessage first,
+        Func<MoveAnswer, bool> wantsMore,
         CancellationToken cancellationToken
     )
     {
@@ -204,8 +197,8 @@ internal sealed class MigrationGroups(GroupRouter router)
     }
 
     // A group's slots only shrink, so all its pages have covered those that its last answer names.
-    private async IAsyncEnumerable<MigrationAnswer> WalkAsync(
-        MigrationMessage first,
+    private async IAsyncEnumerable<MoveAnswer> WalkAsync(
+        MoveMessage first,
         SlotRange slots,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
