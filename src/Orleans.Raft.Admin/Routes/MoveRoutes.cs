@@ -1,4 +1,5 @@
 using System.Globalization;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Wire;
@@ -266,7 +267,9 @@ internal sealed class MoveRoutes : IAdminRoutes
     {
         var provider = Confirmed(call, "abandon").Required("provider");
         var services = call.Silo.Services;
-        var move = new UndeclaredMove(StateStore.Select(services, provider).Single().Provider, services);
+        var move = services.GetRequiredKeyedService<UndeclaredMove>(
+            StateStore.Select(services, provider).Single().Provider
+        );
         return Run(call, "abandon", $"Give up the move of '{provider}'", async job =>
         {
             job.Aftermath = "The command can be repeated.";

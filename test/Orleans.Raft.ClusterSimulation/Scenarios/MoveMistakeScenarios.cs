@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Provider;
 using Xunit;
@@ -275,7 +276,7 @@ internal static class MoveMistakeScenarios
 
         Task AbandonAsync() =>
             moving.Cluster.CallAsync(static silo =>
-                new UndeclaredMove(SiloServices.Storage, silo.Services).AbandonAsync(default)
+                silo.Services.GetRequiredKeyedService<UndeclaredMove>(SiloServices.Storage).AbandonAsync(default)
             );
     }
 

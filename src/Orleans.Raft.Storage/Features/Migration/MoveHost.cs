@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -28,24 +27,6 @@ internal sealed class MoveHost
     public ProviderMove Move { get; }
 
     public MoveManagement Management { get; }
-
-    /// <summary>Registers what a provider needs if its options turn out to declare a move.</summary>
-    public static void Add(
-        IServiceCollection services,
-        string name,
-        Func<IServiceProvider, string, ProviderMove> create
-    )
-    {
-        services.AddKeyedSingleton(name, (provider, _) => new MoveHost(create(provider, name)));
-        services.AddKeyedSingleton<IRaftMoveManagement>(name, (provider, _) =>
-            Find(provider, name)?.Management
-            ?? throw new RaftException(
-                $"Raft grain storage '{name}' declares no move. Call MoveFrom or MoveTo on its options."
-            )
-        );
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider => new Start(provider, name));
-        services.AddSingleton<IHealthFindings>(provider => new Start(provider, name));
-    }
 
     /// <summary>The host of a provider's move; null if this silo declares none.</summary>
     public static MoveHost? Find(IServiceProvider services, string name) =>
@@ -80,18 +61,20 @@ internal sealed class MoveHost
             || metadataStore.Known.MoveOf(name) is not { IsWhole: false };
     }
 
-    private static async Task<PeerAnswer> AnswerAsync(IServiceProvider services, PeerRequest request)
+    /// <summary>Grains wait for a switch from their silo's start on, and until its stop has deactivated them.</summary>
+    public void RunWith(ISiloLifecycle lifecycle)
     {
-        var question = JsonSerializer.Deserialize<MoveStatusQuery>(request.Move, JsonSerializerOptions.Web)!;
-        return new()
-        {
-            Move = Find(services, question.Provider) is { } host
-                ? JsonSerializer.Serialize(await host.AnswerAsync(question), JsonSerializerOptions.Web)
-                : "",
-        };
+        var work = new BackgroundWork(Move.Time);
+        work.RunFrom(lifecycle, $"{nameof(MoveHost)} {Move.Provider}", SiloStages.UseOtherStorages, () =>
+            Task.WhenAll(
+                _driver.RunAsync(work.Stopping),
+                _mirror.RunAsync(work.Stopping),
+                Move.Monitor.RunAsync(work.Stopping)
+            )
+        );
     }
 
-    private async Task<MoveActivity> AnswerAsync(MoveStatusQuery question)
+    public async Task<MoveActivity> AnswerAsync(MoveStatusQuery question)
     {
         if (question.Follows)
         {
@@ -134,7 +117,7 @@ internal sealed class MoveHost
     }
 
     // The causes may name grains, so only the move's own status has them.
-    private IEnumerable<Finding> Report()
+    public IEnumerable<Finding> Report()
     {
         var provider = $"'{Move.Provider}'";
         var other = $"'{Move.Other.Name}'";
@@ -163,35 +146,6 @@ internal sealed class MoveHost
             yield return Finding.Degraded(
                 $"The move of {provider} is stuck, because writing its changes to {other} keeps failing.",
                 Remedies.MoveStuck()
-            );
-        }
-    }
-
-    private sealed class Start(IServiceProvider services, string name)
-        : ILifecycleParticipant<ISiloLifecycle>,
-            IHealthFindings
-    {
-        IEnumerable<Finding> IHealthFindings.Find() =>
-            Find(services, name)?.Report() ?? new UndeclaredMove(name, services).Report();
-
-        public void Participate(ISiloLifecycle observer)
-        {
-            if (Find(services, name) is not { } host)
-            {
-                return;
-            }
-
-            var peers = services.GetRequiredService<IFeatureHost>().Peers;
-            peers.Answer(PeerRequest.QuestionOneofCase.Move, request => AnswerAsync(services, request));
-
-            // Grains wait for a switch from their silo's start on, and until its stop has deactivated them.
-            var work = new BackgroundWork(host.Move.Time);
-            work.RunFrom(observer, $"{nameof(MoveHost)} {name}", SiloStages.UseOtherStorages, () =>
-                Task.WhenAll(
-                    host._driver.RunAsync(work.Stopping),
-                    host._mirror.RunAsync(work.Stopping),
-                    host.Move.Monitor.RunAsync(work.Stopping)
-                )
             );
         }
     }

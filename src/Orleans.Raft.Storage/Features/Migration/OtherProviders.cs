@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Providers;
 using Orleans.Raft.Hosting;
 using Orleans.Storage;
@@ -80,26 +79,12 @@ internal sealed class OtherProviders(ProviderMove move)
         );
 
     private string WhyNot(string name) =>
-        StoragesOf(name) switch
+        move.StoragesOf(name) switch
         {
             [] => "this silo has not registered",
             var all when all.Contains(move.Other.Storage) => $"is a second name of '{move.Other.Name}'",
             _ => "does not have the state",
         };
-
-    // A state that names no provider gets the storage that has no name.
-    private IGrainStorage[] StoragesOf(string name) =>
-        [
-            .. new[]
-            {
-                move.Services.GetKeyedService<IGrainStorage>(name),
-                name is ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME
-                    ? move.Services.GetService<IGrainStorage>()
-                    : null,
-            }
-                .OfType<IGrainStorage>()
-                .Distinct(),
-        ];
 
     // A grain may have states of one name in several providers. The row may be any of them, so each must be served.
     private async ValueTask<(Route Route, string Name)> FindAsync(RaftStateId id, CancellationToken cancellationToken)
@@ -143,7 +128,9 @@ internal sealed class OtherProviders(ProviderMove move)
         // A second name of the storage that the move gives up is one that was meant to follow the provider.
         var trace = new ReadTraces.Trace(id, IsMadeUp: false);
         var exists = false;
-        foreach (var storage in StoragesOf(name).Where(one => one != move.Other.Storage || name == move.Other.Name))
+        foreach (
+            var storage in move.StoragesOf(name).Where(one => one != move.Other.Storage || name == move.Other.Name)
+        )
         {
             try
             {
@@ -182,7 +169,7 @@ internal sealed class OtherProviders(ProviderMove move)
             }
 
             var trace = new ReadTraces.Trace(id with { GrainId = GrainId.Create(id.GrainId.Type, key) }, true);
-            foreach (var storage in StoragesOf(name))
+            foreach (var storage in move.StoragesOf(name))
             {
                 // A storage may reject such a key. The read of the state itself then decides, and reports any failure.
                 await ((Task)ReadAsync(name, storage, type, trace, cancellationToken)).ConfigureAwait(

@@ -1,7 +1,4 @@
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Backup;
@@ -38,36 +35,27 @@ internal sealed class ProviderMove
 
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(250);
 
+    private readonly MoveParts _parts;
     private readonly IFeatureHost _host;
     private Task _refresh = Task.CompletedTask;
     private volatile bool _isKnownEmpty;
     private StorageProbe? _probe;
     private int _openCalls;
 
-    public ProviderMove(
-        string provider,
-        IMoveOptions options,
-        (GroupRouter Router, StateSerializers Serializers, ICheckedSerializer Foreign) parts,
-        IServiceProvider services
-    )
+    public ProviderMove(string provider, IMoveOptions options, MoveParts parts)
     {
+        _parts = parts;
+        _host = parts.Host;
         Provider = provider;
         Options = options;
         Declared = options.Move!;
-        Services = services;
-        (Router, Serializers, Foreign) = parts;
-        _host = services.GetRequiredService<IFeatureHost>();
-        MetadataStore = services.GetRequiredService<ClusterMetadataStore>();
-        Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(LogCategories.Move);
-        var other = services.GetRequiredKeyedService<IGrainStorage>(Declared.OtherProvider);
-        Other = new(Declared.OtherProvider, other, provider, Time);
+        Other = new(Declared.OtherProvider, parts.Other, provider, Time);
         Groups = new(Router);
-        Classes = new(provider, Declared, services);
         Traces = new(provider);
         Inserts = new(this);
         Monitor = new(this);
-        Held = new(this, services.GetService<IGrainContextAccessor>());
-        Transfer = new(this, services.GetRequiredService<Serialization.Serializers.IActivatorProvider>());
+        Held = new(this, parts.Contexts);
+        Transfer = new(this, parts.Activators);
     }
 
     public string Provider { get; }
@@ -76,23 +64,21 @@ internal sealed class ProviderMove
 
     public RaftMove Declared { get; }
 
-    public IServiceProvider Services { get; }
+    public GroupRouter Router => _parts.Router;
 
-    public GroupRouter Router { get; }
+    public StateSerializers Serializers => _parts.Serializers;
 
-    public StateSerializers Serializers { get; }
+    public ICheckedSerializer Foreign => _parts.Foreign;
 
-    public ICheckedSerializer Foreign { get; }
+    public ClusterMetadataStore MetadataStore => _parts.MetadataStore;
 
-    public ClusterMetadataStore MetadataStore { get; }
-
-    public ILogger Logger { get; }
+    public ILogger Logger => _parts.Logger;
 
     public NonRaftStorage Other { get; }
 
     public MoveGroups Groups { get; }
 
-    public StateTypeResolver Classes { get; }
+    public StateTypeResolver Classes => _parts.Classes;
 
     public ReadTraces Traces { get; }
 
@@ -137,7 +123,8 @@ internal sealed class ProviderMove
             .EnsureInitialized(ref _probe, () => new(this, $"rules-{Silo}"))
             .FindFoldingAsync(cancellationToken);
 
-    private GrainIdParseRepair Texts => field ??= new(Services.GetService<IClusterManifestProvider>());
+    /// <inheritdoc cref="MoveParts.StoragesOf"/>
+    public IGrainStorage[] StoragesOf(string name) => _parts.StoragesOf(name);
 
     /// <summary>Yields to callers after the work on one state, which began at a timestamp.</summary>
     public Task RestAsync(long began, Func<bool>? isUrgent, CancellationToken cancellationToken) =>
@@ -223,9 +210,8 @@ internal sealed class ProviderMove
     /// <summary>The states that the application lists for the other storage.</summary>
     public IAsyncEnumerable<RaftStateId> ListAsync(CancellationToken cancellationToken)
     {
-        var serviceId = Services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
         var listing = Declared
-            .List(new RaftMoveContext(Services, serviceId, this), cancellationToken)
+            .List(new RaftMoveContext(_parts.ListingServices, _parts.ServiceId, this), cancellationToken)
             .Where(static id => id.StateName != NonRaftStorage.MarkerName)
             .Select(Resolve)
             .Select(RestoreCheckedAsync)
@@ -236,7 +222,7 @@ internal sealed class ProviderMove
     }
 
     /// <summary>The state that an id from a text means. A grain type may contain slashes.</summary>
-    public RaftStateId Resolve(RaftStateId id) => id with { GrainId = Texts.Restore(id.GrainId) };
+    public RaftStateId Resolve(RaftStateId id) => id with { GrainId = _parts.Texts.Restore(id.GrainId) };
 
     /// <summary>Requires that a provider which has never moved is empty, since its states would be hidden and then lost.</summary>
     public async Task RequireEmptyAsync(CancellationToken cancellationToken)

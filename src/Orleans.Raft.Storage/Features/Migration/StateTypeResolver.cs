@@ -1,9 +1,6 @@
 using System.Collections.Concurrent;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
-using Orleans.Metadata;
 using Orleans.Providers;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.States;
@@ -14,7 +11,18 @@ namespace Orleans.Raft.Storage.Migration;
 /// Finds the class in which a state is stored, from its grain's class. Transactions, event sourcing and streams wrap or
 /// hide their states. Their types are looked up by name, because this package does not depend on all of them.
 /// </summary>
-internal sealed class StateTypeResolver(string provider, RaftMove move, IServiceProvider services)
+/// <param name="provider">The provider whose states move.</param>
+/// <param name="move">Its declaration.</param>
+/// <param name="classes">The silo's grain classes.</param>
+/// <param name="grains">Knows the class and the keys of a grain type.</param>
+/// <param name="named">Has the storages and the log providers that grain classes and keys name.</param>
+internal sealed class StateTypeResolver(
+    string provider,
+    RaftMove move,
+    IEnumerable<(Type Class, GrainType Type)> classes,
+    GrainKeys grains,
+    IServiceProvider named
+)
 {
     /// <summary>Joins the grain types in the id of a listed row that may belong to any of them.</summary>
     public const string Alternative = " or ";
@@ -35,7 +43,7 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
     public IReadOnlyList<RaftMovedState> All =>
         field ??= [
             .. from state in move.States
-            let grain = new GrainKeys(services).ClassOf($"{state.GrainType}")
+            let grain = grains.ClassOf($"{state.GrainType}")
             select new RaftMovedState(state.GrainType, state.StateName, ClassOf(state), grain),
             .. Shown(areGeneric: false),
         ];
@@ -55,7 +63,7 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
         {
             owner =
                 rest is [] ? provider
-                : services.GetKeyedService<Orleans.Storage.IGrainStorage>(streams) is null ? owner
+                : named.GetKeyedService<Orleans.Storage.IGrainStorage>(streams) is null ? owner
                 : streams;
         }
 
@@ -65,7 +73,7 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
     /// <summary>The same for each of the grain's states that have this name, in different providers.</summary>
     public (StateClass Class, string Provider)[] FindAll(RaftStateId id) => [Find(id), .. Lookup(id)[1..]];
 
-    public KeyKind KeysOf(GrainType grain) => _keys.GetOrAdd(grain, type => new GrainKeys(services).KindOf($"{type}"));
+    public KeyKind KeysOf(GrainType grain) => _keys.GetOrAdd(grain, type => grains.KindOf($"{type}"));
 
     /// <summary>Records that a listing has found a row to which several keys of a grain type lead.</summary>
     public void DoubtKeysOf(GrainType grain) => _doubted[grain] = true;
@@ -124,11 +132,10 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
     }
 
     private IEnumerable<RaftMovedState> Shown(bool areGeneric) =>
-        from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
-        where !grain.IsAbstract && grain.ContainsGenericParameters == areGeneric
-        from state in StatesOf(grain, services)
-        let type = services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)
-        select new RaftMovedState(type, state.Name, state.Type, grain);
+        from grain in classes
+        where grain.Class.ContainsGenericParameters == areGeneric
+        from state in StatesOf(grain.Class, named)
+        select new RaftMovedState(grain.Type, state.Name, state.Type, grain.Class);
 
     private (StateClass Class, string Provider)[] Lookup(RaftStateId id) =>
         _found.GetOrAdd((id.GrainId.Type, id.StateName), Search);
@@ -139,8 +146,8 @@ internal sealed class StateTypeResolver(string provider, RaftMove move, IService
             : [.. ShownBy(state.Type, state.Name).Select(static one => (StateClass.Of(one.Type), one.Provider))];
 
     private List<(string Name, Type Type, string Provider)> ShownBy(GrainType type, string name) =>
-        new GrainKeys(services).ClassOf($"{type}") is { ContainsGenericParameters: false } grain
-            ? [.. StatesOf(grain, services).Where(one => one.Name == name).OrderBy(one => one.Provider != provider)]
+        grains.ClassOf($"{type}") is { ContainsGenericParameters: false } grain
+            ? [.. StatesOf(grain, named).Where(one => one.Name == name).OrderBy(one => one.Provider != provider)]
             : [];
 
     // A serializer leaves out the class that it is given, so a state must be written as the class that its grain reads.

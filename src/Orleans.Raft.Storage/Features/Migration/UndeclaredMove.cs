@@ -1,6 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Storage.Metadata;
 using Orleans.Raft.Wire;
@@ -11,19 +8,19 @@ namespace Orleans.Raft.Storage.Migration;
 /// A move that the cluster has recorded, on a silo that does not declare it. The silo cannot reach the other storage, and
 /// the groups refuse the states that are there, until the move is declared again or given up.
 /// </summary>
-internal sealed class UndeclaredMove(string provider, IServiceProvider services)
+internal sealed class UndeclaredMove(
+    string provider,
+    IFeatureHost host,
+    ClusterMetadataStore metadataStore,
+    MoveGroups groups
+)
 {
     public IEnumerable<Finding> Report()
     {
-        if (
-            ClusterMetadataStore.Of(services) is { } metadataStore
-            && services.GetRequiredService<IFeatureHost>() is { IsOpen: true } local
-            && metadataStore.Known.MoveOf(provider)
-                is ({ Phase: not RaftMovePhase.InRaft } or { IsAbandoned: true, IsSettled: false })
-                    and var moveState
-        )
+        var moveState = host.IsOpen ? metadataStore.Known.MoveOf(provider) : null;
+        if (moveState is { Phase: not RaftMovePhase.InRaft } or { IsAbandoned: true, IsSettled: false })
         {
-            var text = $"The move of '{provider}' is not declared on {local.Silo}";
+            var text = $"The move of '{provider}' is not declared on {host.Silo}";
             var remedy = Remedies.MoveUndeclared(provider);
             yield return moveState.Phase is RaftMovePhase.Moving
                 ? Finding.Degraded($"{text}, which therefore neither copies nor mirrors states.", remedy)
@@ -35,7 +32,6 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
     /// <exception cref="RaftException">A silo declares the move, or the groups have some of its states.</exception>
     public async Task AbandonAsync(CancellationToken cancellationToken)
     {
-        var metadataStore = services.GetRequiredService<ClusterMetadataStore>();
         var moveState = (await metadataStore.ReadAsync(cancellationToken)).MoveOf(provider);
         if (moveState is not { IsAbandoned: true })
         {
@@ -52,8 +48,6 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
             moveState = await ChangeAsync(moveState, next);
         }
 
-        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
-        var groups = new MoveGroups(new(serviceId, provider, services.GetRequiredService<IRaftGroupFactory>()));
         await groups.SetAsync(MoveGroups.GateOf(moveState, MoveStage.Open), cancellationToken);
         await ChangeAsync(moveState, moveState with { IsSettled = true });
 
@@ -75,7 +69,7 @@ internal sealed class UndeclaredMove(string provider, IServiceProvider services)
                 "Raft keeps copies of the states. Declare the move again, and resume it or discard them.",
             not { Phase: RaftMovePhase.InOther, IsSettled: true } =>
                 "The move is under way. Declare it again, and finish it or go back.",
-            _ => (await new MovePeers(provider, services.GetRequiredService<IFeatureHost>().Peers).AskAsync())
+            _ => (await new MovePeers(provider, host.Peers).AskAsync())
                 .Where(static one => !one.IsUndeclared)
                 .Select(static one =>
                     $"The silo {one.Silo} may still use the other storage. Remove the move from all silos."
