@@ -152,7 +152,10 @@ internal sealed partial class CollidingRows(ProviderMove move, StorageProbe prob
                 )
                 {
                     var folding = await probe.FindFoldingAsync(cancellationToken);
-                    own.UnionWith(folding.RowOf(id) == folding.RowOf(record) ? [id] : []);
+                    if (folding.RowOf(id) == folding.RowOf(record))
+                    {
+                        own.Add(id);
+                    }
                 }
             }
 

@@ -44,9 +44,12 @@ internal readonly record struct KeyCollisionKinds(
             row = row.ToUpperInvariant();
         }
 
-        return ReplacesSigns ? WithoutSigns(row)
-            : ReplacesBackslashes ? row.Replace('\\', '/')
-            : row;
+        if (ReplacesSigns)
+        {
+            return WithoutSigns(row);
+        }
+
+        return ReplacesBackslashes ? row.Replace('\\', '/') : row;
     }
 
     public UInt128 HashOf(RaftStateId id) => XxHash128.HashToUInt128(Encoding.UTF8.GetBytes(RowOf(id)));
@@ -62,9 +65,13 @@ internal readonly record struct KeyCollisionKinds(
     private static string? AsNumber(string key)
     {
         var head = key.Split('+')[0];
-        return Guid.TryParseExact(head, "N", out var guid) ? $"{guid:N}{key[head.Length..]}"
-            : long.TryParse(head, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number)
-                ? $"{number:X}{key[head.Length..]}"
+        if (Guid.TryParseExact(head, "N", out var guid))
+        {
+            return $"{guid:N}{key[head.Length..]}";
+        }
+
+        return long.TryParse(head, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number)
+            ? $"{number:X}{key[head.Length..]}"
             : null;
     }
 }

@@ -61,16 +61,24 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
             : _pass.Report;
 
         // Without expected versions, a repair also writes the records that follow the state.
-        string? ObjectionTo(RaftStateId id) =>
-            sharesRow is not null && (!moveState.IsWatched || sharesRow(id))
-                ? $"States with similar ids share a row in '{move.Other.Name}', so a repair could replace the "
+        string? ObjectionTo(RaftStateId id)
+        {
+            if (sharesRow is not null && (!moveState.IsWatched || sharesRow(id)))
+            {
+                return $"States with similar ids share a row in '{move.Other.Name}', so a repair could replace the "
                     + "good one. Let Raft keep the states with "
                     + (moveState.IsOutward ? "'orleans-raft move back'" : "'orleans-raft move finish'")
-                    + ", or end the move with --accept-loss."
-            : moveState.IsResumed && !force
-                ? $"'{move.Other.Name}' has served since Raft kept this copy, and may have the newer version. "
-                    + $"Take that with '{StateTransfer.FetchOne}', or add --force to overwrite it."
-            : null;
+                    + ", or end the move with --accept-loss.";
+            }
+
+            if (moveState.IsResumed && !force)
+            {
+                return $"'{move.Other.Name}' has served since Raft kept this copy, and may have the newer version. "
+                    + $"Take that with '{StateTransfer.FetchOne}', or add --force to overwrite it.";
+            }
+
+            return null;
+        }
     }
 
     /// <summary>On the way out, clears the listed states of which Raft has no record if forced, or else names them.</summary>
@@ -315,7 +323,11 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
     {
         var record = (await move.Groups.ReadAsync(id, cancellationToken)).Record;
         var exists = record?.Exists ?? (await type.ReadAsync(move.Other, id, cancellationToken)).Exists;
-        await (exists ? _probe.RequireExactKeyAsync(id, type, cancellationToken) : Task.CompletedTask);
+        if (exists)
+        {
+            await _probe.RequireExactKeyAsync(id, type, cancellationToken);
+        }
+
         return exists && record is null ? MoveOutcome.Pending : MoveOutcome.Uncounted;
     }
 

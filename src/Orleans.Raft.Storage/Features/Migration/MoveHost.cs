@@ -104,16 +104,19 @@ internal sealed class MoveHost
             await Move.Held.LoadAsync().WaitAsync(MovePeers.Timeout, Move.Time);
         }
 
-        RaftMoveProblem[] finding = Move.Monitor.Finding is var (cause, _, advice)
-            ? [new(null, $"The move is stuck, because {cause}. {advice}")]
-            : [];
-        RaftMoveProblem[] failure = _driver.Failure is { } reason ? [new(null, reason)] : [];
-        return new(
-            Move.Declared.IsOutward,
-            _driver.Copy,
-            [.. finding, .. failure, .. _mirror.Problems],
-            Move.Inserts.Awaited
-        );
+        List<RaftMoveProblem> problems = [];
+        if (Move.Monitor.Finding is { } finding)
+        {
+            var (cause, _, advice) = finding;
+            problems.Add(new(null, $"The move is stuck, because {cause}. {advice}"));
+        }
+
+        if (_driver.Failure is { } reason)
+        {
+            problems.Add(new(null, reason));
+        }
+
+        return new(Move.Declared.IsOutward, _driver.Copy, [.. problems, .. _mirror.Problems], Move.Inserts.Awaited);
     }
 
     // The causes may name grains, so only the move's own status has them.
@@ -121,8 +124,9 @@ internal sealed class MoveHost
     {
         var provider = $"'{Move.Provider}'";
         var other = $"'{Move.Other.Name}'";
-        if (Move.Monitor.Finding is var (cause, failsCalls, _))
+        if (Move.Monitor.Finding is { } finding)
         {
+            var (cause, failsCalls, _) = finding;
             var text = $"The move of {provider} is stuck, because {cause}.";
             yield return failsCalls
                 ? Finding.Unavailable(text, Remedies.MoveStuck())

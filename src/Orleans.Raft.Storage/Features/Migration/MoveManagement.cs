@@ -40,6 +40,28 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
         var pending = hasRows
             ? await move.Groups.CountAsync(MoveRows.Pending, RaftMoveStatus.MaxCount, FindClassless, cancellationToken)
             : 0;
+        List<RaftMoveProblem> problems =
+        [
+            .. classless.Values.Select(static id => new RaftMoveProblem(
+                $"{id}",
+                StateTypeResolver.Unknown(id).Message
+            )),
+            .. silos.SelectMany(static one => one.Activity?.Problems ?? [new(null, $"At present, {one.Failure}.")]),
+            .. copy?.Problems ?? [],
+        ];
+        if (AwaitsInserts(silos))
+        {
+            problems.Add(new(null, AwaitedInserts));
+        }
+
+        if (skipped > 0)
+        {
+            problems.Add(new(null, moveState.IsOutward ? UnknownStates : SkippedKeys));
+        }
+
+        var (copied, absent) = moveState.Copied is { } all
+            ? (all, moveState.Absent)
+            : (copy?.States ?? 0, copy?.Absent ?? 0);
         return new()
         {
             Provider = move.Provider,
@@ -48,27 +70,13 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             Phase = moveState.Phase,
             IsSettled = moveState.IsSettled,
             HasCopies = moveState.HasCopies,
-            Copied = moveState.Copied ?? copy?.States ?? 0,
-            Absent = moveState.Copied is null ? copy?.Absent ?? 0 : moveState.Absent,
+            Copied = copied,
+            Absent = absent,
             Skipped = skipped,
             Failed = copy?.Failed ?? 0,
             Pending = pending,
             Unlisted = hasRows ? await CountAsync(MoveRows.Unlisted, cancellationToken) : 0,
-            Problems =
-            [
-                .. classless
-                    .Values.Select(static id => new RaftMoveProblem($"{id}", StateTypeResolver.Unknown(id).Message))
-                    .Concat(
-                        silos.SelectMany(static one =>
-                            one.Activity?.Problems ?? [new(null, $"At present, {one.Failure}.")]
-                        )
-                    )
-                    .Concat(copy?.Problems ?? [])
-                    .Concat(AwaitsInserts(silos) ? [new(null, AwaitedInserts)] : [])
-                    .Concat(skipped > 0 ? [new(null, moveState.IsOutward ? UnknownStates : SkippedKeys)] : [])
-                    .Distinct()
-                    .Take(MovePass.MaxProblems),
-            ],
+            Problems = [.. problems.Distinct().Take(MovePass.MaxProblems)],
         };
 
         // The mirror may not have come to them yet.
@@ -376,7 +384,11 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             await move.Other.RequireOfMoveAsync((ulong)moveState.FirstEpoch, cancellationToken);
             if (await CountAsync(MoveRows.Pending, cancellationToken) > 0)
             {
-                await (moveState.IsWatched ? AwaitRepairsAsync(cancellationToken) : Task.CompletedTask);
+                if (moveState.IsWatched)
+                {
+                    await AwaitRepairsAsync(cancellationToken);
+                }
+
                 await CatchUpAsync(moveState, cancellationToken);
             }
         }

@@ -92,13 +92,21 @@ internal sealed partial class MoveMirror(ProviderMove of) : WorkQueue(of.Host, o
             _move.Inserts.EndRound();
         }
 
-        return pass.State.Phase is RaftMovePhase.Returning ? TimeSpan.Zero
-            : _problems.Count > 0 ? RestAfterFailure
-            : WorkPause.After(
-                _move.Time.GetElapsedTime(pass.Began),
-                Rest,
-                pass.IsCopying ? LongestDuringCopy : LongestRest
-            );
+        if (pass.State.Phase is RaftMovePhase.Returning)
+        {
+            return TimeSpan.Zero;
+        }
+
+        if (_problems.Count > 0)
+        {
+            return RestAfterFailure;
+        }
+
+        return WorkPause.After(
+            _move.Time.GetElapsedTime(pass.Began),
+            Rest,
+            pass.IsCopying ? LongestDuringCopy : LongestRest
+        );
     }
 
     // A pass ends with its phase, and when the other storage does not answer at all.

@@ -135,10 +135,20 @@ internal sealed class MovePass(ProviderMove move, IProgress<RaftMoveReport>? pro
             return ImportOutcome.Kept;
         }
 
-        async Task<MoveOutcome> ChooseAsync(RaftStateId id, CancellationToken token) =>
-            isListed && !await _providers.IsOwnAsync(id, token) ? new(0) { SkippedStates = 1 }
-            : move.Classes.IsKnown(id) ? await visit(id, move.Classes.Find(id).Class, token)
-            : await new UnneededRecords(move).RequireAsync(id, ReleasesUnneeded, token);
+        async Task<MoveOutcome> ChooseAsync(RaftStateId id, CancellationToken token)
+        {
+            if (isListed && !await _providers.IsOwnAsync(id, token))
+            {
+                return new(0) { SkippedStates = 1 };
+            }
+
+            if (move.Classes.IsKnown(id))
+            {
+                return await visit(id, move.Classes.Find(id).Class, token);
+            }
+
+            return await new UnneededRecords(move).RequireAsync(id, ReleasesUnneeded, token);
+        }
     }
 
     private bool IsNewFailure(RaftStateId id)

@@ -52,8 +52,12 @@ internal sealed class MoveRehearsal(ProviderMove move, IProgress<RaftMoveReport>
     )
     {
         var visit = await move.Transfer.RehearseAsync(id, type, cancellationToken);
-        await (visit.States > 0 ? _probe.RequireExactKeyAsync(id, type, cancellationToken) : Task.CompletedTask);
-        await (visit.States > 0 ? _probe.RequireOwnRowAsync(id, cancellationToken) : Task.CompletedTask);
+        if (visit.States > 0)
+        {
+            await _probe.RequireExactKeyAsync(id, type, cancellationToken);
+            await _probe.RequireOwnRowAsync(id, cancellationToken);
+        }
+
         return visit;
     }
 

@@ -290,11 +290,20 @@ internal sealed partial class MovingGrainStorage(IStateOperations raft, Provider
         }
     }
 
-    private Task PassToRaftAsync<T>(Call<T> call, string? etag, CancellationToken cancellationToken) =>
-        call.Operation is Operation.Read ? ReadFromRaftAsync(call, cancellationToken)
-        : call.Snapshot is { } bytes
-            ? ChangeInRaftAsync(call, new GrainState<SerializedState>(bytes) { ETag = etag }, cancellationToken)
-        : ChangeInRaftAsync(call, new GrainState<T>(call.State.State!) { ETag = etag }, cancellationToken);
+    private Task PassToRaftAsync<T>(Call<T> call, string? etag, CancellationToken cancellationToken)
+    {
+        if (call.Operation is Operation.Read)
+        {
+            return ReadFromRaftAsync(call, cancellationToken);
+        }
+
+        if (call.Snapshot is { } bytes)
+        {
+            return ChangeInRaftAsync(call, new GrainState<SerializedState>(bytes) { ETag = etag }, cancellationToken);
+        }
+
+        return ChangeInRaftAsync(call, new GrainState<T>(call.State.State!) { ETag = etag }, cancellationToken);
+    }
 
     private async Task ReadFromRaftAsync<T>(Call<T> call, CancellationToken cancellationToken)
     {

@@ -176,7 +176,12 @@ internal sealed class NonRaftStorage(string name, IGrainStorage storage, string 
     {
         lock (_gate)
         {
-            return _renewal = _renewal.IsCompleted ? Task.Run(ReadOnceAsync) : _renewal;
+            if (_renewal.IsCompleted)
+            {
+                _renewal = Task.Run(ReadOnceAsync);
+            }
+
+            return _renewal;
         }
 
         async Task ReadOnceAsync()

@@ -145,9 +145,12 @@ internal sealed class OtherProviders(ProviderMove move)
             }
         }
 
-        return HasArrived(trace, id, name) ? Route.Here
-            : exists ? Route.Elsewhere
-            : Route.Nowhere;
+        if (HasArrived(trace, id, name))
+        {
+            return Route.Here;
+        }
+
+        return exists ? Route.Elsewhere : Route.Nowhere;
     }
 
     // The provider at which a state's reads arrive. A made-up key is in no cache that the storage in between may have.

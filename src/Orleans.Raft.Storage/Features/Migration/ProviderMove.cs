@@ -157,7 +157,12 @@ internal sealed class ProviderMove
     public async Task<MoveState> UpdateAsync(Func<MoveState, MoveState> change, CancellationToken cancellationToken)
     {
         var (metadata, _) = await MetadataStore.ChangeAsync(
-            all => change(StateIn(all)) is var next && next != StateIn(all) ? all.WithMove(Provider, next) : all,
+            all =>
+            {
+                var now = StateIn(all);
+                var next = change(now);
+                return next == now ? all : all.WithMove(Provider, next);
+            },
             cancellationToken
         );
         return StateIn(metadata);

@@ -437,27 +437,30 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
             )
             : new GrainCommand(GrainCommandKind.Clear, found.Location, operation, WritePrecondition.Absent);
         var answer = await SendAsync(kind, found, move.Router.Pack(command).Encode(), cancellationToken);
-        return answer.Result is GrainResult.Moved ? MoveOutcome.Pending
-            : source.Exists ? MoveOutcome.Present(command.Payload.Length)
-            : MoveOutcome.Absent;
+        if (answer.Result is GrainResult.Moved)
+        {
+            return MoveOutcome.Pending;
+        }
+
+        return source.Exists ? MoveOutcome.Present(command.Payload.Length) : MoveOutcome.Absent;
     }
 
     private Task<MoveAnswer> SendAsync(MoveMessageKind kind, MovedRecord found, byte[] body, CancellationToken token) =>
         move.Groups.SendAsync(new(kind, found.Location.Slot, found.Gate, body), token);
 
-    private ReadOnlyMemory<byte> Serialize(
-        RaftStateId id,
-        StateClass type,
-        StateSerializer writer,
-        NonRaftState source
-    ) =>
-        type.Serialize(move.Foreign, writer, id, source.State) is var payload
-        && payload.Length <= move.Options.MaxStateSize
-            ? payload
-            : throw new RaftException(
+    private ReadOnlyMemory<byte> Serialize(RaftStateId id, StateClass type, StateSerializer writer, NonRaftState source)
+    {
+        var payload = type.Serialize(move.Foreign, writer, id, source.State);
+        if (payload.Length > move.Options.MaxStateSize)
+        {
+            throw new RaftException(
                 $"State {id} is {payload.Length} bytes, and '{move.Provider}' takes up to {move.Options.MaxStateSize}. "
                     + $"Raise RaftGrainStorageOptions.{nameof(IMoveOptions.MaxStateSize)}."
             );
+        }
+
+        return payload;
+    }
 
     private async Task<object?> DeserializeAsync(StateClass type, MovedRecord found, CancellationToken token) =>
         found is { Record: { Exists: true } record, Location: var at }

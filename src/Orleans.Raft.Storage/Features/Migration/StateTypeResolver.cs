@@ -61,10 +61,14 @@ internal sealed class StateTypeResolver(
         // lost its slashes does not tell which, and must not be skipped.
         if (id.StateName == Subscriptions && $"{id.GrainId.Key}".Split('/') is [var streams, .. var rest])
         {
-            owner =
-                rest is [] ? provider
-                : named.GetKeyedService<Orleans.Storage.IGrainStorage>(streams) is null ? owner
-                : streams;
+            if (rest is [])
+            {
+                owner = provider;
+            }
+            else if (named.GetKeyedService<Orleans.Storage.IGrainStorage>(streams) is not null)
+            {
+                owner = streams;
+            }
         }
 
         return (found, owner);
@@ -107,27 +111,39 @@ internal sealed class StateTypeResolver(
         var rule = nameof(RaftMove.WithOwners);
         var declare = nameof(RaftMove.WithState);
         var leave = $"If it is no longer needed, leave it out with {RuleThatLeavesOut(id)}.";
-        return new(
-            type.Contains(Alternative, StringComparison.Ordinal)
-                ? $"The row does not tell whether its grain type is {type}. For each type of this provider, say which "
+        if (type.Contains(Alternative, StringComparison.Ordinal))
+        {
+            return new(
+                $"The row does not tell whether its grain type is {type}. For each type of this provider, say which "
                     + $"grains have the state, as in {rule}(\"{type.Split(Alternative)[0]}\", \"{name}\", grain => …). "
                     + $"One must accept the row, unless {RuleThatLeavesOut(id)} leaves it behind."
-            : type.Contains('`', StringComparison.Ordinal) && !type.EndsWith(']')
-                ? "The row does not tell the type arguments of its generic grain, which may also have stored a derived "
+            );
+        }
+
+        if (type.Contains('`', StringComparison.Ordinal) && !type.EndsWith(']'))
+        {
+            return new(
+                "The row does not tell the type arguments of its generic grain, which may also have stored a derived "
                     + "class. Declare each grain type that has this state, as GetGrainId().Type prints it, for example "
                     + $"with {declare}<TState>(\"{type}[[int]]\", \"{name}\"). {leave}"
-            : type is NoType
-                ? $"No grain class of this silo shows a state '{name}' that reads this row. If a grain has it, declare "
+            );
+        }
+
+        if (type is NoType)
+        {
+            return new(
+                $"No grain class of this silo shows a state '{name}' that reads this row. If a grain has it, declare "
                     + $"that with {declare}<TState>(\"TYPE\", \"{name}\"), where TYPE is what GetGrainId().Type "
                     + $"prints. {leave}"
-            : $"No grain class of this silo shows a state '{name}' for the grain type '{type}'. Declare its class with "
+            );
+        }
+
+        var hasSlash = $"{id.GrainId.Key}".Contains('/', StringComparison.Ordinal);
+        var wholeName = hasSlash ? ", or with the state's whole name if that begins in the key" : "";
+        return new(
+            $"No grain class of this silo shows a state '{name}' for the grain type '{type}'. Declare its class with "
                 + $"{nameof(RaftMove)}.{declare}<TState>(\"{type}\", \"{name}\")"
-                + (
-                    $"{id.GrainId.Key}".Contains('/', StringComparison.Ordinal)
-                        ? ", or with the state's whole name if that begins in the key"
-                        : ""
-                )
-                + $". {leave}"
+                + $"{wholeName}. {leave}"
         );
     }
 

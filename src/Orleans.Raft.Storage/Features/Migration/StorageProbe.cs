@@ -20,7 +20,12 @@ internal sealed class StorageProbe(ProviderMove move, string user = "command")
     {
         lock (_gate)
         {
-            return _folding = _folding is { IsFaulted: false, IsCanceled: false } ? _folding : FindAsync();
+            if (_folding is not { IsFaulted: false, IsCanceled: false })
+            {
+                _folding = FindAsync();
+            }
+
+            return _folding;
         }
 
         async Task<KeyCollisionKinds> FindAsync()

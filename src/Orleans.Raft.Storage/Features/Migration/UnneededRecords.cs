@@ -15,7 +15,11 @@ internal sealed class UnneededRecords(ProviderMove move)
     {
         var found = await move.Groups.ReadAsync(id, cancellationToken);
         var row = move.Classes.IsLeftOut(id) ? null : await RequireAbsentAsync(id, found, cancellationToken);
-        await (releases ? ReleaseAsync(found, row?.ETag, cancellationToken) : Task.CompletedTask);
+        if (releases)
+        {
+            await ReleaseAsync(found, row?.ETag, cancellationToken);
+        }
+
         return MoveOutcome.Uncounted;
     }
 

@@ -33,12 +33,25 @@ internal readonly record struct ExpectedVersion(ExpectedVersionKind Kind, ulong 
     public static ExpectedVersion Any => new(ExpectedVersionKind.Any);
 
     /// <summary>What the other storage has for a state that is not pending.</summary>
-    public static ExpectedVersion Of(MoveGate gate, GrainRecord? stored, MirroredVersion? mirrored) =>
-        stored is not { Exists: true } record ? new(ExpectedVersionKind.Absent)
-        : mirrored is { } known && known.Version == record.Version ? new(ExpectedVersionKind.ETag, known.OtherETag)
-        : gate.Stage is MoveStage.Copying && MoveETags.IsCopy(record.Operation)
-            ? new(ExpectedVersionKind.ETag, record.Operation.Process)
-        : Any;
+    public static ExpectedVersion Of(MoveGate gate, GrainRecord? stored, MirroredVersion? mirrored)
+    {
+        if (stored is not { Exists: true } record)
+        {
+            return new(ExpectedVersionKind.Absent);
+        }
+
+        if (mirrored is { } known && known.Version == record.Version)
+        {
+            return new(ExpectedVersionKind.ETag, known.OtherETag);
+        }
+
+        if (gate.Stage is MoveStage.Copying && MoveETags.IsCopy(record.Operation))
+        {
+            return new(ExpectedVersionKind.ETag, record.Operation.Process);
+        }
+
+        return Any;
+    }
 
     /// <summary>Storages differ in the ETags of cleared states, so only their absence counts.</summary>
     public static ExpectedVersion Of(NonRaftState row) =>

@@ -199,13 +199,12 @@ internal sealed class MoveRows(StoredGroupConstants storedConstants, IRowLayout 
         ExpectedVersion.Decode(rows.Get([Pending, .. key]));
 
     // No state becomes pending behind a closed gate, since the other storage may be taking over.
-    private static bool MaySetExpected(IScannedRows rows, MoveGate gate, ReadOnlyMemory<byte> body) =>
-        ExpectedVersionOf(rows, body.Span[TwoVersions..]) is var pendingVersion
-        && pendingVersion == ExpectedVersion.Decode(body)
-        && (
-            pendingVersion.Kind is not ExpectedVersionKind.None
-            || gate.Stage is MoveStage.Copying or MoveStage.Mirroring
-        );
+    private static bool MaySetExpected(IScannedRows rows, MoveGate gate, ReadOnlyMemory<byte> body)
+    {
+        var pending = ExpectedVersionOf(rows, body.Span[TwoVersions..]);
+        var isOpen = gate.Stage is MoveStage.Copying or MoveStage.Mirroring;
+        return pending == ExpectedVersion.Decode(body) && (pending.Kind is not ExpectedVersionKind.None || isOpen);
+    }
 
     // After a later reservation the row may change again, so the state stays pending.
     private static void EndReservation(IScannedRows rows, ReadOnlyMemory<byte> body)
