@@ -107,12 +107,17 @@ public sealed class RaftClusteringOptions
     [EditorBrowsable(EditorBrowsableState.Never)]
     public TimeSpan OperationTimeout { get; set; } = DefaultOperationTimeout;
 
-    /// <summary>Certificate and checks of a voter as a TLS server.</summary>
+    /// <summary>
+    /// Certificate and checks of a voter as a TLS server. They replace all checks of <see cref="RaftTlsOptions"/> on the
+    /// clustering port, so prefer <see cref="RaftTlsOptions.Certificates"/>.
+    /// </summary>
     /// <value>Default: null, which leaves TLS to <see cref="RaftTlsOptions"/>. Set it on all voters, and
     /// <see cref="ClientTls"/> on all silos and clients, or nowhere.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public SslServerAuthenticationOptions? ServerTls { get; set; }
 
     /// <summary>Certificate and checks of a silo or client that connects to voters.</summary>
     /// <value>Default: null, which leaves TLS to <see cref="RaftTlsOptions"/>.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public SslClientAuthenticationOptions? ClientTls { get; set; }
 }
