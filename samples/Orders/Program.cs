@@ -12,13 +12,12 @@ using Samples;
 var data = args.Length > 0 ? args[0] : "order-data";
 var port = args.Length > 1 ? int.Parse(args[1]) : 13411;
 
-await using var silos = new ThreeSilos(data, port, silo => silo.AddRaftGrainStorage("raft", storage =>
-        {
-            storage.Groups = 4;
-        })
+await using var silos = new ThreeSilos(data, port, silo =>
+    silo.AddRaftGrainStorageAsDefault(storage => storage.Groups = 4)
         .AddRaftStreams("events")
         // Orleans reports each call that the kill breaks.
-        .ConfigureLogging(logging => logging.SetMinimumLevel(LogLevel.Critical)));
+        .ConfigureLogging(logging => logging.SetMinimumLevel(LogLevel.Critical))
+);
 if (args is [_, _, "third"])
 {
     // The input ends when the first process closes it, or ends itself.

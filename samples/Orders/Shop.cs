@@ -32,8 +32,8 @@ public sealed class OrderState
 }
 
 public sealed class Order(
-    [PersistentState("order", "raft")] IPersistentState<OrderState> order,
-    [RaftOutbox("order", "raft")] IRaftOutbox outbox
+    [PersistentState("order")] IPersistentState<OrderState> order,
+    [RaftOutbox("order")] IRaftOutbox outbox
 ) : Grain, IOrder
 {
     public async Task PlaceAsync(string day, int cents)
@@ -60,7 +60,7 @@ public sealed class SalesState
 }
 
 [ImplicitStreamSubscription("orders")]
-public sealed class Sales([PersistentState("sales", "raft")] IPersistentState<SalesState> sales)
+public sealed class Sales([PersistentState("sales")] IPersistentState<SalesState> sales)
     : Grain,
         ISales,
         IStreamSubscriptionObserver

@@ -8,7 +8,7 @@ public interface IPrice : IGrainWithStringKey
 }
 
 /// <summary>An ordinary grain. Backups and increments need nothing from it.</summary>
-public sealed class Price([PersistentState("cents", "raft")] IPersistentState<int> price) : Grain, IPrice
+public sealed class Price([PersistentState("cents")] IPersistentState<int> price) : Grain, IPrice
 {
     public Task SetAsync(int cents)
     {

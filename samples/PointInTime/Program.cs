@@ -42,7 +42,7 @@ await using (var silos = Cluster("new", waitsForRestore: true))
 }
 
 ThreeSilos Cluster(string folder, bool waitsForRestore) =>
-    new(Path.Combine(data, folder), port, silo => silo.AddRaftGrainStorage("raft")
+    new(Path.Combine(data, folder), port, silo => silo.AddRaftGrainStorageAsDefault()
             .ConfigureRaftBackups(options =>
             {
                 options.Directory = $"{backups}";

@@ -62,6 +62,9 @@ public sealed partial class ExampleTests
         public sealed class MyStateMachine : CounterMachine;
         """;
 
+    /// <summary>Its examples are the files of one program, and compile as the sample Tickets.</summary>
+    private static readonly string Tutorial = Path.Combine(Workshop.Repository, "docs", "getting-started.md");
+
     private static readonly MetadataReference[] References =
     [
         .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!)
@@ -78,7 +81,7 @@ public sealed partial class ExampleTests
             .Concat(Directory.GetFiles(Path.Combine(Workshop.Repository, "samples"), "README.md", Depth))
             .Concat(Directory.GetFiles(Workshop.Repository, "*.md"))
             .Concat(Directory.GetFiles(Path.Combine(Workshop.Repository, "src"), "*.cs", SearchOption.AllDirectories));
-        foreach (var page in pages.Order(StringComparer.Ordinal))
+        foreach (var page in pages.Except([Tutorial]).Order(StringComparer.Ordinal))
         {
             foreach (var number in Enumerable.Range(1, ExamplesIn(page).Length))
             {
@@ -109,6 +112,28 @@ public sealed partial class ExampleTests
         );
         var errors = compilation.GetDiagnostics().Where(found => found.Severity == DiagnosticSeverity.Error).ToList();
         Assert.True(errors.Count == 0, $"{string.Join('\n', errors)}\n{code}");
+    }
+
+    [Fact]
+    public void The_examples_of_the_tutorial_add_up_to_its_sample()
+    {
+        var sample = Path.Combine(Workshop.Repository, "samples", "Tickets");
+        var files = Directory.GetFiles(sample, "*.cs").Select(File.ReadAllText).ToList();
+
+        // Later steps insert blocks into a file of an earlier one.
+        foreach (var example in ExamplesIn(Tutorial).Reverse())
+        {
+            if (!files.Remove(example))
+            {
+                var file = files.FindIndex(text => text.Contains($"{example}\n", StringComparison.Ordinal));
+                Assert.True(file >= 0, $"The sample does not have:\n{example}");
+                files[file] = files[file].Replace($"{example}\n", "", StringComparison.Ordinal);
+            }
+        }
+
+        Assert.Empty(files);
+        var settings = File.ReadAllText(Path.Combine(sample, "appsettings.Development.json"));
+        Assert.Contains(settings, File.ReadAllText(Tutorial), StringComparison.Ordinal);
     }
 
     private static string[] ExamplesIn(string file) =>

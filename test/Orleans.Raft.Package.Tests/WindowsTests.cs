@@ -70,7 +70,7 @@ public sealed class WindowsTests(ITestOutputHelper output)
         Assert.True(File.Exists(Path.Combine(workshop.Home, ".dotnet", "tools", "orleans-raft")));
         Assert.Contains(
             "Orleans.Raft.Admin",
-            await File.ReadAllTextAsync(Path.Combine(workshop.Home, "visits", "visits.csproj")),
+            await File.ReadAllTextAsync(Path.Combine(workshop.Home, "tickets", "tickets.csproj")),
             StringComparison.Ordinal
         );
 

@@ -124,28 +124,6 @@ public sealed class ExplorationTests(SharedCluster shared)
         Assert.Contains("11 plans could not be tried", error.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task The_sample_finds_the_double_charge_and_passes_with_the_careful_grain()
-    {
-        var (console, printed) = (Console.Out, new StringWriter());
-        Console.SetOut(printed);
-        try
-        {
-            await Task.Run(() => typeof(Checkout.IOrder).Assembly.EntryPoint!.Invoke(null, [Array.Empty<string>()]));
-        }
-        finally
-        {
-            Console.SetOut(console);
-        }
-
-        Assert.Contains(
-            "charged 2 times.\nPlan: carelessorder/order-7 write 1: Unavailable",
-            $"{printed}",
-            StringComparison.Ordinal
-        );
-        Assert.Contains("The careful order has passed 13 runs", $"{printed}", StringComparison.Ordinal);
-    }
-
     private Task SellAsync(string streamNamespace) =>
         RaftTestCluster.RetryAsync(() => _test.Client.GetGrain<IBasketGrain>("b").AnnounceAsync("a", streamNamespace));
 

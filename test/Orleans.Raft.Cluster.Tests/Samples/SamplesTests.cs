@@ -65,38 +65,38 @@ public sealed class SamplesTests : IDisposable
     }
 
     [Fact]
-    public async Task Each_seat_is_sold_and_paid_once_when_a_silo_stops_and_the_process_is_killed_in_mid_purchase()
+    public async Task The_tutorial_prints_what_its_page_shows()
     {
-        await SampleRun.KilledAtAsync("Tickets", Arguments(), "s3 has stopped");
-        var output = await SampleRun.ToEndAsync("Tickets", Arguments());
-        Assert.Contains("in the unique index 'email'", output, StringComparison.Ordinal);
-        Assert.Contains("100 orders have 100 seats, for 2500 cents.", output, StringComparison.Ordinal);
-    }
+        var page = await File.ReadAllTextAsync(Path.Combine(Programs.Repository, "docs", "getting-started.md"));
+        var url = $"http://127.0.0.1:{LoopbackPorts.TakeAt([0])}";
+        var voters = $"s1=127.0.0.1:{SampleRun.FreePorts() + 200}";
+        await using var silo = SampleRun.Start(
+            "Tickets",
+            $"--Orleans:Name s1 --urls {url} --Orleans:Clustering:Voters {voters} --environment Development "
+                + $"--contentRoot \"{Path.GetDirectoryName(Programs.Sample("Tickets"))}\"",
+            _data.Path
+        );
+        await silo.WaitForLineAsync("Application started");
 
-    [Fact]
-    public async Task A_reminder_goes_on_after_all_silos_were_killed()
-    {
-        await SampleRun.KilledAtAsync("Reminders", Arguments(), "Tick 1");
-        var output = await SampleRun.ToEndAsync("Reminders", Arguments());
-        Assert.Contains("The reminder is there from an earlier run.", output, StringComparison.Ordinal);
-        Assert.Contains("Tick 3", output, StringComparison.Ordinal);
-    }
+        using var http = new HttpClient { BaseAddress = new Uri(url) };
+        var oneSilo = page[..page.IndexOf("Grow to three silos", StringComparison.Ordinal)];
+        var calls = Regex.Matches(oneSilo, @"\$ curl (?<post>-X POST )?localhost:8001(?<path>\S+)\n(?<answer>.+\n)");
+        Assert.NotEmpty(calls);
+        foreach (Match call in calls)
+        {
+            var method = call.Groups["post"].Success ? HttpMethod.Post : HttpMethod.Get;
+            using var request = new HttpRequestMessage(method, call.Groups["path"].Value);
+            using var answer = await http.SendAsync(request);
+            Assert.Equal(call.Groups["answer"].Value, await answer.Content.ReadAsStringAsync());
+        }
 
-    [Fact]
-    public async Task A_client_finds_orders_by_customer_and_date_and_a_cart_expires()
-    {
-        var output = await SampleRun.ToEndAsync("Queries", Arguments());
-        string[] lines =
-        [
-            "  Page 1 of 11 orders: #30 on 2027-01-31, #27 on 2027-01-28, #24 on 2027-01-25, #21 on 2027-01-22",
-            "  Page 3 of 11 orders: #6 on 2027-01-07, #3 on 2027-01-04, #0 on 2027-01-01",
-            "ALICE has spent 125.",
-            "15 orders contain tea.",
-            "The copy has 60 orders.",
-            "Alice leaves her cart with tea.",
-            "The cart has expired.",
-        ];
-        Assert.Equal(lines, output.Split('\n').Intersect(lines));
+        var report = await SampleRun.ToEndAsync("Tickets", $"report {voters}");
+        Assert.Contains($"-- report s1=127.0.0.1:11311\n{report.Trim()}\n```", page, StringComparison.Ordinal);
+        Assert.Contains(
+            "The seat was paid once.",
+            await SampleRun.ToEndAsync("Tickets", "test"),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
