@@ -10,7 +10,7 @@ namespace Orleans.Raft.Testing;
 /// <code>
 /// using Orleans.Raft.Testing;
 ///
-/// await using var test = await RaftTestCluster.StartAsync(1, silo =&gt; silo.AddRaftGrainStorage("raft"));
+/// await using var test = await RaftTestCluster.StartAsync(1, silo =&gt; silo.UseRaft());
 /// var cart = test.Client.GetGrain&lt;ICartGrain&gt;("c1");
 /// </code>
 /// </example>

@@ -15,11 +15,11 @@ namespace Orleans.Raft;
 /// var byCustomer = RaftIndex.For&lt;OrderGrain, Order&gt;("order")
 ///     .On("by-customer", order => order.Customer)
 ///     .ThenByDescending(order => order.Placed);
-/// siloBuilder.AddRaftGrainStorage("raft", options => options.Indexes.Add(byCustomer));
+/// siloBuilder.AddRaftGrainStorageAsDefault(options => options.Indexes.Add(byCustomer));
 ///
 /// public record Order(string Customer, DateTimeOffset Placed);
 ///
-/// public class OrderGrain([PersistentState("order", "raft")] IPersistentState&lt;Order&gt; order) : Grain;
+/// public class OrderGrain([PersistentState("order")] IPersistentState&lt;Order&gt; order) : Grain;
 /// </code>
 /// </example>
 public abstract class RaftIndex

@@ -6,14 +6,14 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Enumerates and queries the states of a Raft grain storage provider. A keyed service under the provider's name:
-/// <c>services.GetRequiredKeyedService&lt;IRaftStorageCatalog&gt;("raft")</c>.
+/// <c>services.GetRequiredKeyedService&lt;IRaftStorageCatalog&gt;("Default")</c>.
 /// </summary>
 /// <example>
 /// <code>
 /// using Microsoft.Extensions.DependencyInjection;
 /// using Orleans.Raft;
 ///
-/// var catalog = services.GetRequiredKeyedService&lt;IRaftStorageCatalog&gt;("raft");
+/// var catalog = services.GetRequiredService&lt;IRaftStorageCatalog&gt;();
 /// await using var file = File.Open("states.backup", FileMode.OpenOrCreate, FileAccess.ReadWrite);
 /// await catalog.BackupAsync(file, cancellationToken);
 /// </code>

@@ -16,9 +16,9 @@ public static class RaftGrainStorageSiloBuilderExtensions
     /// <summary>Adds Raft grain storage under a name. May be called more than once; the options add up.</summary>
     /// <example>
     /// <code>
-    /// siloBuilder.AddRaftGrainStorage("raft", options =&gt; options.Groups = 32);
+    /// siloBuilder.AddRaftGrainStorage("archive", options =&gt; options.Groups = 32);
     ///
-    /// public sealed class CartGrain([PersistentState("cart", "raft")] IPersistentState&lt;Cart&gt; cart) : Grain, ICartGrain
+    /// public sealed class CartGrain([PersistentState("cart", "archive")] IPersistentState&lt;Cart&gt; cart) : Grain, ICartGrain
     /// {
     ///     public Task Save() =&gt; cart.WriteStateAsync();
     /// }
@@ -45,8 +45,8 @@ public static class RaftGrainStorageSiloBuilderExtensions
     /// <summary>Adds Raft grain storage under a name. May be called more than once; the options add up.</summary>
     /// <example>
     /// <code>
-    /// // Used by [PersistentState("cart", "raft")].
-    /// siloBuilder.AddRaftGrainStorage("raft");
+    /// // Used by [PersistentState("cart", "archive")].
+    /// siloBuilder.AddRaftGrainStorage("archive");
     /// </code>
     /// </example>
     public static ISiloBuilder AddRaftGrainStorage(

@@ -13,8 +13,8 @@ namespace Orleans.Raft;
 /// <code>
 /// using Orleans.Raft;
 ///
-/// [RaftPlacement("cart", "raft")]
-/// public sealed class CartGrain([PersistentState("cart", "raft")] IPersistentState&lt;Cart&gt; cart) : Grain, ICartGrain
+/// [RaftPlacement("cart")]
+/// public sealed class CartGrain([PersistentState("cart")] IPersistentState&lt;Cart&gt; cart) : Grain, ICartGrain
 /// {
 ///     public Task Save() =&gt; cart.WriteStateAsync();
 /// }

@@ -2,7 +2,7 @@ namespace Orleans.Raft;
 
 /// <summary>
 /// Lists, verifies, rebuilds and drops the indexes of a Raft grain storage provider. A keyed service under the
-/// provider's name: <c>services.GetRequiredKeyedService&lt;IRaftIndexManagement&gt;("raft")</c>.
+/// provider's name: <c>services.GetRequiredKeyedService&lt;IRaftIndexManagement&gt;("Default")</c>.
 /// </summary>
 public interface IRaftIndexManagement
 {

@@ -18,8 +18,8 @@ namespace Orleans.Raft;
 /// </para>
 /// </remarks>
 /// <example>
-/// With the constructor parameters <c>[PersistentState("order", "raft")] IPersistentState&lt;Order&gt; order</c> and
-/// <c>[RaftOutbox("order", "raft")] IRaftOutbox outbox</c>:
+/// With the constructor parameters <c>[PersistentState("order")] IPersistentState&lt;Order&gt; order</c> and
+/// <c>[RaftOutbox("order")] IRaftOutbox outbox</c>:
 /// <code>
 /// order.State.IsPlaced = true;
 /// await outbox.WriteAsync(stream, new OrderPlaced(id));
