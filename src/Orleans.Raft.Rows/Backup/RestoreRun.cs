@@ -435,7 +435,7 @@ internal sealed class RestoreRun(
                     {
                         LastGood = good,
                         Restore = Advance(metadata, RestoreStage.Complete).Restore,
-                        Chain = metadata.Chain?.End() is { } ended ? new(ended.Round, ended.Kept) : null,
+                        Chain = metadata.Chain?.End() is { } ended ? new(ended.Era, ended.Kept) : null,
                         Lineage = new(silo.Cluster, origin),
                         Moves = metadata.Moves,
                         Unknown = metadata.Unknown,

@@ -73,17 +73,13 @@ internal sealed class BackupSteps(IServiceProvider services) : IWorkerSteps
     private async Task ResumeAsync(ChainState chain)
     {
         await Silo.MetadataStore.ChangeAsync(
-            now =>
-                now with
-                {
-                    Chain = chain with { Round = chain.Round + 1, Last = _last! with { Round = chain.Round } },
-                },
+            now => now with { Chain = chain with { Era = chain.Era + 1, Last = _last! with { Era = chain.Era } } },
             default
         );
         var command = Wire.ChangeCodec.Encode(
             new Wire.ChangeCommand
             {
-                Rounds = new() { Round = chain.Round, Kept = chain.Kept },
+                Eras = new() { Era = chain.Era, Kept = chain.Kept },
             }
         );
         foreach (var group in await new BackupGroups(Silo).ListAsync(default))
