@@ -14,7 +14,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// <remarks>
 /// Such a silo has no provider whose history could have the <see cref="UnlistedKinds"/>, so it keeps their layouts in
 /// the cluster's catalog. It compares them at its start if the catalog answers. In any case it compares and records
-/// them before it delivers an event or reads a journal, and stops if its release is refused.
+/// them once it is active, or at least before it delivers an event or reads a journal, and stops if its release is
+/// refused.
 /// </remarks>
 internal sealed partial class CatalogGuard(IServiceProvider services, Func<IReleaseOptions> options)
     : IStoredClasses,
@@ -48,6 +49,11 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
                 InterruptedStart.Quiet(CheckAtStartAsync, services),
                 stopping => _isNeeded ? Recorder.FinishAsync(stopping) : Task.CompletedTask
             );
+            observer.Subscribe(nameof(CatalogGuard), ServiceLifecycleStage.Active, starting =>
+            {
+                _ = RecordEarlyAsync();
+                return Task.CompletedTask;
+            });
         }
     }
 
@@ -106,6 +112,23 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
         + "grain storage, and takes its RaftGrainStorageOptions from "
         + $"services.Configure<RaftGrainStorageOptions>, without a name.{Environment.NewLine}{refusal}";
 
+    // A silo that recorded its release only after a newer one would look like a rollback.
+    private async Task RecordEarlyAsync()
+    {
+        try
+        {
+            if (_isNeeded)
+            {
+                await AttemptAsync();
+            }
+        }
+        catch (Exception exception)
+        {
+            // The first read tries again, and reports the error to its caller.
+            LogPostponed(exception);
+        }
+    }
+
     private Task<string?> AttemptAsync()
     {
         lock (_lock)
@@ -119,7 +142,7 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
         }
     }
 
-    // If this silo's own catalog has the release already, nothing is asked. An outdated one refuses nothing.
+    // This silo's own catalog may be outdated, so it only saves a request if there is something to record.
     private async Task<string?> RecordAsync()
     {
         var found = Metadata.Known;
@@ -128,7 +151,7 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
             var history = found.History;
             var check = await CheckAsync(history);
             var isRecorded = ReferenceEquals(check.History, history);
-            if (check.Refusal is null && isRecorded && (isCurrent || Metadata.HasCatalog))
+            if (check.Refusal is null && isRecorded && isCurrent)
             {
                 return null;
             }
