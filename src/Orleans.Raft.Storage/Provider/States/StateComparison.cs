@@ -263,7 +263,14 @@ internal sealed class StateComparison
         }
 
         var type = original.GetType();
-        var scope = Rules?.HasIdentity(type) is false ? place.Holder : place.Scope;
+        var scope = place.Scope;
+        if (Rules?.HasIdentity(type) is false)
+        {
+            // Bytes such as a hash are passed around as values.
+            var isValue = original is byte[] or IList { IsReadOnly: true } or IDictionary { IsReadOnly: true };
+            scope = isValue ? null : place.Holder;
+        }
+
         if (scope is null || !ShapeOf(type).IsChangeable)
         {
             return false;
