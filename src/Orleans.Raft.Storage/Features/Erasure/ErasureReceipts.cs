@@ -101,7 +101,7 @@ internal sealed class ErasureReceipts(ErasedItems items, BackupService backups, 
                 rewritten + provider.KeyRetention
             );
             yield return new(
-                $"The state feed that consumers pull from '{provider.Name}', if there are any",
+                $"The state feed of '{provider.Name}', if a consumer or a changed selector has turned it on",
                 rewritten + provider.FeedRetention
             );
         }

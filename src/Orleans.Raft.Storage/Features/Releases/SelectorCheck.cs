@@ -252,23 +252,21 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         from code in other.Selectors ?? []
         select code;
 
-    // If the index will be disputed, the cursors keep the result. They can't get past a build.
+    // Cursors turn the state feed on, so a release that is refused must not get so far. If the index will be disputed,
+    // they are then brought to its end, so that the first queries need not wait for that.
     private static async Task<GrainId?> VerifyAsync(
         Dispute dispute,
         ReleaseHistory history,
         CancellationToken cancellationToken
     )
     {
-        if (OthersThan(dispute.Code, history.Selectors ?? []) is not [])
+        var different = await dispute.Keys.FindDifferentAsync(cancellationToken);
+        if (different is not null || OthersThan(dispute.Code, history.Selectors ?? []) is [])
         {
-            var found = await dispute.Comparison.CompareAsync(history, cancellationToken);
-            if (found.Incomplete is null)
-            {
-                return found.Different;
-            }
+            return different;
         }
 
-        return await dispute.Keys.FindDifferentAsync(cancellationToken);
+        return (await dispute.Comparison.CompareAsync(history, cancellationToken)).Different;
     }
 
     // A comparison must begin after the query that it serves. All that come while one runs share the next.
