@@ -32,6 +32,7 @@ public sealed partial class RemedyTests
         // Refusals of a request.
         "BackupContext.cs",
         "ClusterPlanner.Requests.cs",
+        "DrainObstacles.cs",
         "ErasureRoutes.cs",
         "GroupRoutes.cs",
         "IndexRoutes.cs",

@@ -15,7 +15,7 @@ public sealed class KillTests(ITestOutputHelper output)
     public async Task Killed_writer_LosesNothingAcknowledged_AndRowsMatchTheAppliedIndex()
     {
         var rounds = int.Parse(
-            Environment.GetEnvironmentVariable("ORLEANS_RAFT_KILLS") ?? $"{Effort.Of(30)}",
+            Environment.GetEnvironmentVariable("ORLEANS_RAFT_KILLS") ?? "30",
             CultureInfo.InvariantCulture
         );
         var seed = Environment.TickCount;
