@@ -17,7 +17,7 @@ using Xunit.Abstractions;
 namespace Orleans.Raft.Cluster.Tests.Security;
 
 /// <summary>The procedures of docs/security.md, with real silos.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 [UnsupportedOSPlatform("windows")]
 public sealed class TlsClusterTests(ITestOutputHelper output) : IAsyncLifetime
 {

@@ -63,6 +63,32 @@ internal static class DrainScenarios
     }
 
     [Scenario(Seeds = 1)]
+    public static async Task A_drain_does_not_count_on_the_last_answers_of_a_silo_that_has_just_stopped(World world)
+    {
+        using var silos = await StartAsync(world, count: 3);
+        for (var index = 0; index < 4; index++)
+        {
+            await silos.UntilDoneAsync(() => silos.Group(2, index).TransferLeadershipAsync("s3", default));
+            await SetAsync(silos.Group(2, index), "k", "v");
+        }
+
+        await silos.StopAsync(0);
+        while (silos[1].Local.Opened.Channels.IsAlive("s1") || silos[2].Local.Opened.Channels.IsAlive("s1"))
+        {
+            await world.WaitAsync(Millis(1));
+        }
+
+        await StoreDrainAsync(silos, "s2");
+        await world.WaitAsync(Seconds(20));
+        for (var index = 0; index < 4; index++)
+        {
+            await SetAsync(silos.Group(2, index), "k", "w");
+        }
+
+        Assert.All(CatalogGroups.Placements(silos.Cluster.Catalog!), static one => Assert.True(one.IsOn("s2")));
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task A_group_that_a_drain_wakes_does_not_count_on_a_replica_that_has_faulted(World world)
     {
         using var silos = await StartAsync(world, count: 3);

@@ -158,15 +158,28 @@ internal sealed partial class Replica
         _lastBeforeConfiguration = Node.LastIndex;
     }
 
+    // An answer counts for an election timeout, but the loss of a silo is often known at once.
+    private RaftStatus StatusForPlan()
+    {
+        var status = Node.Status();
+        return status with { Peers = [.. status.Peers.Select(Corrected)] };
+
+        PeerStatus Corrected(PeerStatus peer)
+        {
+            var isSilent = peer.Id != Id && _context.Peers.TryFind(peer.Id, out var known) && !Silo.IsAlive(known.Silo);
+            return isSilent ? peer with { IsRecentlyActive = false } : peer;
+        }
+    }
+
     private MembershipStep Approach(GroupPlacement placement, ImmutableArray<ReplicaId> partial)
     {
-        var step = MembershipPlanner.Next(Node.Status(), placement, partial);
+        var step = MembershipPlanner.Next(StatusForPlan(), placement, partial);
         if (_isAsleep && !step.IsDone && Node.Role == RaftRole.Leader)
         {
             // That step counts on answers from before the sleep. Waking discards them
             // (docs/safety/liveness.md#drains).
             WakeUp(isLeaderLost: false);
-            step = MembershipPlanner.Next(Node.Status(), placement, partial);
+            step = MembershipPlanner.Next(StatusForPlan(), placement, partial);
         }
 
         // A replica whose apply is blocked may be waiting for the removed replicas to be dropped, so its commit index
