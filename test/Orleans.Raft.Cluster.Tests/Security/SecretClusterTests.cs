@@ -19,7 +19,7 @@ using Xunit;
 namespace Orleans.Raft.Cluster.Tests.Security;
 
 /// <summary>Real silos that have a secret, and a cluster that gets its protection while it runs.</summary>
-[Trait("Pace", "Light")]
+[Trait("Pace", "Waiting")]
 public sealed class SecretClusterTests : IAsyncLifetime
 {
     private readonly TlsSilos _silos = new();
