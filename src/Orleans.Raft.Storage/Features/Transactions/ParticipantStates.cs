@@ -49,5 +49,11 @@ internal sealed class StorageTrip(TripKind kind)
     /// <summary>Whether it has succeeded.</summary>
     public TaskCompletionSource<bool> Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public void RaiseTo(TripKind needed) => Kind = needed > Kind ? needed : Kind;
+    public void RaiseTo(TripKind needed)
+    {
+        if (needed > Kind)
+        {
+            Kind = needed;
+        }
+    }
 }
