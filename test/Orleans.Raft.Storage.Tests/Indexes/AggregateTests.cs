@@ -291,6 +291,41 @@ public sealed class AggregateTests
     }
 
     [Fact]
+    public void A_state_with_an_open_transaction_costs_only_its_own_blocks_their_kept_totals()
+    {
+        var open = Carts.OnEach("open", static cart => cart.Text is "3" or "11" ? [true] : Array.Empty<bool>());
+        var model = new SplitModel(SplitModel.States, 1, seed: 1);
+        using var silo = new IndexSilo(model, Wide, open);
+        model.Order.Run(async () =>
+        {
+            await silo.BuildAsync();
+            await FillWideAsync(silo, 20);
+            var values = IndexRowKeys.Between(IndexKeyKind.Value, IndexKeyKind.Value);
+            var all = new IndexRead(
+                IndexReadKind.Totals,
+                silo.Index.Id,
+                values,
+                10_000,
+                Flags: IndexReadFlags.Complete
+            );
+            var settled = all with { OpenTransactions = silo.Get<LocalIndexes>().All[1].Id };
+
+            Assert.Equal((18 * 64, 2), await CountAsync(settled));
+            Assert.Equal((20 * 64, 0), await CountAsync(all));
+            Assert.Equal((18 * 64, 2), await CountAsync(settled with { MaxRows = 5 * 64 }));
+            Assert.Equal((20 * 64, 0), await CountAsync(all));
+        });
+
+        async Task<(long Entries, int LeftOut)> CountAsync(IndexRead read)
+        {
+            var page = await IndexGroups.ReadAsync(model[0], read, default);
+            var totals = new IndexTotals(silo.Index.Stored.ColumnShapes, read.Plan);
+            totals.Add(page.Totals);
+            return (totals.Whole.Entries, page.Pending.Count);
+        }
+    }
+
+    [Fact]
     public async Task A_sum_over_the_real_store_allocates_nothing_for_an_entry()
     {
         const int Entries = 100 * 64;

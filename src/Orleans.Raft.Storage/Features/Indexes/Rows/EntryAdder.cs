@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Rows;
 
@@ -14,13 +15,13 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <param name="owned">The slots whose entries count.</param>
 /// <param name="index">The index.</param>
 /// <param name="read">The ranges, what is added up, and the limits.</param>
-/// <param name="leftOut">States whose entries do not count, as the ends of their positions.</param>
+/// <param name="leftOut">The keys of entries that do not count, in order.</param>
 internal sealed class EntryAdder(
     GenerationRows rows,
     SlotRange owned,
     StoredIndex index,
     IndexRead read,
-    HashSet<byte[]> leftOut
+    List<byte[]> leftOut
 )
 {
     // A block keeps the totals of a few kinds of aggregates, and none that has many values of its grouped column.
@@ -28,9 +29,7 @@ internal sealed class EntryAdder(
     private const int MaxKeptBytes = 512;
 
     private readonly int _blockEntries = Math.Max(2, Platform.Current.Limit(64));
-
-    // Totals that leave states out are of no use to another query, and those of others have these states.
-    private readonly KeptRanges _kept = leftOut.Count == 0 ? rows.Kept : default;
+    private readonly KeptRanges _kept = rows.Kept;
     private readonly ColumnShape[] _columns = index.ColumnShapes;
     private int _steps;
 
@@ -83,7 +82,7 @@ internal sealed class EntryAdder(
             return block.From;
         }
 
-        var known = block.Value as BlockTotals[] ?? [];
+        var known = block.Value is BlockTotals[] kept && !LeavesOut(block.From, block.To) ? kept : [];
         foreach (var one in known)
         {
             if (one.Plan == read.Plan && one.Owned == owned)
@@ -156,9 +155,7 @@ internal sealed class EntryAdder(
     {
         _steps++;
         var position = key[IndexRowKeys.HeaderSize..];
-        var isLeftOut =
-            leftOut.Count > 0
-            && leftOut.GetAlternateLookup<ReadOnlySpan<byte>>().Contains(IndexRowKeys.OwnerOf(position));
+        var isLeftOut = FirstLeftOutFrom(key) is { } first && key.SequenceEqual(first);
         if (!isLeftOut && owned.Contains(IndexRowKeys.SlotOf(position)))
         {
             totals.Add(position[1..], included);
@@ -169,12 +166,30 @@ internal sealed class EntryAdder(
     {
         var encoded = totals.Encode();
         Totals.Add(encoded);
-        if (encoded.Length <= MaxKeptBytes)
+        if (encoded.Length <= MaxKeptBytes && !LeavesOut(from, to))
         {
             BlockTotals[] all = [new(read.Plan, owned, encoded), .. known.Take(MaxPlans - 1)];
             _kept.Keep(from, to, all);
         }
     }
 
+    // Totals that leave an entry out are of no use to another query, and those of others have that entry.
+    private bool LeavesOut(byte[] from, byte[] to) =>
+        FirstLeftOutFrom(from) is { } first && first.SequenceCompareTo(to) < 0;
+
+    private byte[]? FirstLeftOutFrom(ReadOnlySpan<byte> key)
+    {
+        var found = CollectionsMarshal.AsSpan(leftOut).BinarySearch(new Sought(key));
+        var at = found < 0 ? ~found : found;
+        return at < leftOut.Count ? leftOut[at] : null;
+    }
+
     private readonly record struct BlockTotals(TotalsPlan Plan, SlotRange Owned, byte[] Encoded);
+
+    private readonly ref struct Sought(ReadOnlySpan<byte> key) : IComparable<byte[]>
+    {
+        private readonly ReadOnlySpan<byte> _key = key;
+
+        public int CompareTo(byte[]? other) => _key.SequenceCompareTo(other);
+    }
 }

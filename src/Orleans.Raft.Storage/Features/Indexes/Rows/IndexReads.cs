@@ -308,12 +308,12 @@ internal sealed class IndexReads
             return new IndexPage(IndexReadResult.Malformed);
         }
 
-        if (FindOpen(read) is not { } open || RecordsOf(open, read) is not { } doubtful)
+        if (FindOpen(read) is not { } open || Describe(open, read) is not var (leftOut, doubtful))
         {
             return PageWith(IndexReadResult.NeedsStates);
         }
 
-        var adder = new EntryAdder(_rows, _owned, _index, read, leftOut: open);
+        var adder = new EntryAdder(_rows, _owned, _index, read, leftOut);
         var next = adder.AddAll();
         return new IndexPage(IndexReadResult.Done, _owned)
         {
@@ -347,19 +347,30 @@ internal sealed class IndexReads
         return open.Count > IndexPage.MaxPending ? null : open;
     }
 
-    // Those of such states that have an entry in the range; null if they are too large. Only the first page has them.
-    private List<IndexedRecord>? RecordsOf(HashSet<byte[]> open, IndexRead read)
+    // The keys of such states' entries, in order. The first page also gets the records of those with an entry in the
+    // range; null if they are too large.
+    private (List<byte[]> Entries, List<IndexedRecord> Records)? Describe(HashSet<byte[]> open, IndexRead read)
     {
+        var entries = new List<byte[]>();
         var records = new List<IndexedRecord>();
         var ranges = read.Ranges();
         var bytes = 0L;
-        foreach (var owner in read.Wants(IndexReadFlags.Complete) ? open : [])
+        foreach (var owner in open)
         {
             var grainKey = IndexRowKeys.GrainKeyOf(owner);
-            if (
-                RecordRow.Find(_rows, _index.RowOf(grainKey.Span)) is { } record
-                && IsInRange(StateIndexKeys.Find(record.IndexKeys, _index.Id) ?? default)
-            )
+            if (RecordRow.Find(_rows, _index.RowOf(grainKey.Span)) is not { } record)
+            {
+                continue;
+            }
+
+            var isInRange = false;
+            foreach (var indexKey in StateIndexKeys.Find(record.IndexKeys, _index.Id) ?? default)
+            {
+                entries.Add(IndexRowKeys.At(_index.Id, [.. indexKey.Span, .. owner]));
+                isInRange |= IndexRead.Contains(ranges, indexKey);
+            }
+
+            if (isInRange && read.Wants(IndexReadFlags.Complete))
             {
                 var whole = Wanted(record, grainKey, read with { Flags = IndexReadFlags.Payloads });
                 records.Add(new IndexedRecord(owner, whole with { IndexKeys = default }));
@@ -372,20 +383,8 @@ internal sealed class IndexReads
             }
         }
 
-        return records;
-
-        bool IsInRange(IndexKeyList indexKeys)
-        {
-            foreach (var indexKey in indexKeys)
-            {
-                if (IndexRead.Contains(ranges, indexKey))
-                {
-                    return true;
-                }
-            }
-
-            return false;
-        }
+        entries.Sort(IndexKey.Order);
+        return (entries, records);
     }
 
     // What the query wants of an entry's record; null if the record does not have the entry's index key. If the open
