@@ -4,7 +4,7 @@ using Orleans.Raft.Replication;
 namespace Orleans.Raft.Hosting;
 
 /// <summary>
-/// Linearizable reads of several of this silo's replicas at once (docs/safety/indexes.md#joint-reads).
+/// Linearizable reads of this silo's replicas, one or several at once (docs/safety/indexes.md#joint-reads).
 /// </summary>
 /// <remarks>
 /// <para>
@@ -71,11 +71,17 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
             var probes = await Join(own, isShort ? ended.Task : Task.CompletedTask)
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
-            var isConfirmed = await Task.WhenAll(own.ConvertAll(one => probes[one.Replica]))
-                .WaitAsync(cancellationToken)
-                .ConfigureAwait(false);
-            var confirmed = Confirmed(own, isConfirmed);
-            var rows = Array.ConvertAll(confirmed, static one => one.Rows);
+            var confirmed = new List<(int At, Replica Replica, GenerationRows Rows)>(own.Count);
+            foreach (var (at, _, replica) in own)
+            {
+                var isConfirmed = await probes[replica].WaitAsync(cancellationToken).ConfigureAwait(false);
+                if (isConfirmed && replica.WholeRows is { } whole)
+                {
+                    confirmed.Add((at, replica, whole));
+                }
+            }
+
+            GenerationRows[] rows = [.. confirmed.ConvertAll(static one => one.Rows)];
             var reading = StartAsync(rows, query, isShort);
             var hasEnded = await reading
                 .CompletesWithinAsync(DiskLimit, raft.Time, cancellationToken)
@@ -83,7 +89,7 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
             cancellationToken.ThrowIfCancellationRequested();
 
             // Rows are deleted only after they have ceased to be current. So the check comes after the reads.
-            if (hasEnded && Array.TrueForAll(confirmed, static one => one.Replica.WholeRows == one.Rows))
+            if (hasEnded && confirmed.TrueForAll(static one => one.Replica.WholeRows == one.Rows))
             {
                 var found = await reading.ConfigureAwait(false);
                 for (var at = 0; at < found.Length; at++)
@@ -99,20 +105,6 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
             Interlocked.Decrement(ref _open);
             ended.SetResult();
         }
-    }
-
-    private static (int At, Replica Replica, GenerationRows Rows)[] Confirmed(List<OwnReplica> own, bool[] isConfirmed)
-    {
-        var confirmed = new List<(int, Replica, GenerationRows)>(own.Count);
-        for (var at = 0; at < own.Count; at++)
-        {
-            if (isConfirmed[at] && own[at].Replica.WholeRows is { } rows)
-            {
-                confirmed.Add((own[at].At, own[at].Replica, rows));
-            }
-        }
-
-        return [.. confirmed];
     }
 
     // The result is empty if the store can't answer.

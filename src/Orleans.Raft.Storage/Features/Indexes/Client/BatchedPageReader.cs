@@ -51,40 +51,19 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
 
     /// <summary>The page of each group; null where the caller has to ask the group itself.</summary>
     /// <param name="groups">The groups, and how many slots each of them has.</param>
-    /// <param name="readOf">The query for so many slots.</param>
+    /// <param name="read">The query, with the number of entries that are wanted of all slots.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftException">A group could not answer.</exception>
-    public async Task<IndexPage?[]> ReadAsync(
-        (RaftGroupId Id, int Slots)[] groups,
-        Func<int, IndexRead> readOf,
+    public Task<IndexPage?[]> ReadAsync(
+        List<(RaftGroupId Id, int Slots)> groups,
+        IndexRead read,
         CancellationToken cancellationToken
     )
     {
-        var pages = new IndexPage?[groups.Length];
         var shares = Plan(groups);
-        await Task.WhenAll(shares.ConvertAll(share => ReadShareAsync(share.Silo, share.Groups)));
-        return pages;
-
-        async Task ReadShareAsync(string silo, int[] share)
-        {
-            var ids = new RaftGroupId[share.Length];
-            var slots = 0;
-            for (var at = 0; at < share.Length; at++)
-            {
-                ids[at] = groups[share[at]].Id;
-                slots += groups[share[at]].Slots;
-            }
-
-            var read = readOf(slots) with { MaxBytes = MaxBytes };
-            var found =
-                silo == raft.Silo
-                    ? await ReadHereAsync(ids, read, cancellationToken)
-                    : await AskAsync(silo, ids, read).WaitAsync(cancellationToken);
-            for (var at = 0; at < found.Length; at++)
-            {
-                pages[share[at]] = found[at];
-            }
-        }
+        return shares is [var only] && only.Groups.Length == groups.Count
+            ? ReadShareAsync(groups, only, read, cancellationToken)
+            : ReadSharesAsync(groups, shares, read, cancellationToken);
     }
 
     /// <summary>Answers another silo.</summary>
@@ -123,12 +102,53 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
         }
     }
 
-    // The groups are given by their places in the list.
-    private List<(string Silo, int[] Groups)> Plan((RaftGroupId Id, int Slots)[] groups)
+    private async Task<IndexPage?[]> ReadSharesAsync(
+        List<(RaftGroupId Id, int Slots)> groups,
+        List<(string Silo, int[] Groups)> shares,
+        IndexRead read,
+        CancellationToken cancellationToken
+    )
     {
-        var own = new List<int>(groups.Length);
+        var found = await Task.WhenAll(shares.ConvertAll(one => ReadShareAsync(groups, one, read, cancellationToken)));
+        var pages = new IndexPage?[groups.Count];
+        foreach (var (share, served) in shares.Zip(found))
+        {
+            foreach (var (at, page) in share.Groups.Zip(served))
+            {
+                pages[at] = page;
+            }
+        }
+
+        return pages;
+    }
+
+    private Task<IndexPage?[]> ReadShareAsync(
+        List<(RaftGroupId Id, int Slots)> groups,
+        (string Silo, int[] Groups) share,
+        IndexRead read,
+        CancellationToken cancellationToken
+    )
+    {
+        var ids = new RaftGroupId[share.Groups.Length];
+        var slots = 0;
+        for (var at = 0; at < ids.Length; at++)
+        {
+            ids[at] = groups[share.Groups[at]].Id;
+            slots += groups[share.Groups[at]].Slots;
+        }
+
+        read = IndexScan.ShareOf(read, slots) with { MaxBytes = MaxBytes };
+        return share.Silo == raft.Silo
+            ? ReadHereAsync(ids, read, cancellationToken)
+            : AskAsync(share.Silo, ids, read).WaitAsync(cancellationToken);
+    }
+
+    // The groups are given by their places in the list, in order.
+    private List<(string Silo, int[] Groups)> Plan(List<(RaftGroupId Id, int Slots)> groups)
+    {
+        var own = new List<int>(groups.Count);
         var others = new List<(string, int)>();
-        for (var at = 0; at < groups.Length; at++)
+        for (var at = 0; at < groups.Count; at++)
         {
             if (!raft.TryFind(groups[at].Id, out var group))
             {
@@ -148,7 +168,7 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
         }
 
         var shares = others.Count > 0 ? Divide(others, Platform.Current.Random) : [];
-        if (own.Count > 1)
+        if (own.Count > 0)
         {
             shares.Add((raft.Silo, own.ToArray()));
         }
@@ -186,13 +206,12 @@ internal sealed class BatchedPageReader(string provider, IFeatureHost raft)
             static one => one.IndexPages,
             AnswerLimit
         );
-        return reply.Answer is { } served
-            ?
-            [
-                .. groups.Zip(served.Pages, static (group, page) =>
-                    page.IsEmpty ? null : IndexPage.Decode(group, page.Memory)
-                ),
-            ]
-            : [];
+        var pages = new IndexPage?[groups.Length];
+        foreach (var (at, page) in reply.Answer?.Pages.Take(pages.Length).Index() ?? [])
+        {
+            pages[at] = page.IsEmpty ? null : IndexPage.Decode(groups[at], page.Memory);
+        }
+
+        return pages;
     }
 }

@@ -86,11 +86,18 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
             {
                 // The more entries were left out, the more are read ahead.
                 var ahead = Math.Min(size - hits.Count + (2 * (seen - hits.Count)), most - seen);
-                if (await scan.NextAsync(ahead, cancellationToken) is not var (group, entry))
+                cancellationToken.ThrowIfCancellationRequested();
+                while (scan.IsPageDue)
+                {
+                    await scan.FillAsync(ahead, cancellationToken);
+                }
+
+                if (!scan.HasMore)
                 {
                     break;
                 }
 
+                var (group, entry) = scan.Take();
                 last = entry.Position;
                 bytes += entry.Record.PageBytes;
                 var indexKey = IndexRowKeys.IndexKeyOf(last)[1..];
@@ -108,12 +115,10 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                     entry.Record,
                     cancellationToken
                 );
-                if (
-                    await SelectAsync(query, local?.Declared, new(indexKey, record), settled, cancellationToken) is
-                    { } hit
-                )
+                var hit = await SelectAsync(query, local?.Declared, new(indexKey, record), settled, cancellationToken);
+                if (hit is not null)
                 {
-                    hits.Add(hit);
+                    hits.Add(hit.Value);
                 }
             }
 

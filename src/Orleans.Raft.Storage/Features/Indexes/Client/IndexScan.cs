@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
 
@@ -60,6 +59,11 @@ internal sealed class IndexScan(
     /// <summary>Whether an entry follows those that were returned.</summary>
     public bool HasMore => _entries.Count > 0 || _cursors.Count > 0;
 
+    /// <summary>Whether a cursor may have an entry before the first known one.</summary>
+    public bool IsPageDue =>
+        _cursors.TryPeek(out _, out var position)
+        && (!_entries.TryPeek(out _, out var first) || read.Order.Compare(position, first) <= 0);
+
     /// <summary>
     /// How many entries some slots are asked for, if some are wanted of all slots. Slots are hashes, so their part of
     /// any range is binomial. They rarely have more than two deviations above the mean, and are then asked again.
@@ -71,34 +75,50 @@ internal sealed class IndexScan(
         return Math.Min(wanted, (int)Math.Ceiling(mean + (2 * Math.Sqrt(mean * (1 - part)))) + 1);
     }
 
-    /// <summary>The next entry; null after the last.</summary>
+    /// <summary>A query for as many entries as are wanted of all slots, cut down to the share of some slots.</summary>
+    public static IndexRead ShareOf(IndexRead read, int slots) =>
+        read.Kind is IndexReadKind.Entries ? read with { MaxRows = ShareOf(read.MaxRows, slots) } : read;
+
+    /// <summary>The next entry, if it <see cref="HasMore"/> and no page <see cref="IsPageDue">is due</see>.</summary>
+    public (RaftGroupId Group, IndexedRecord Entry) Take() => _entries.Dequeue();
+
+    /// <summary>Reads the next page of the cursors at the first position, and returns the sum of their counts.</summary>
     /// <param name="wanted">How many entries the caller expects to take from here on.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="IndexIncompleteException">A builder has yet to complete the index.</exception>
     /// <exception cref="RaftException">A group could not answer, or a selector failed.</exception>
-    public async ValueTask<(RaftGroupId Group, IndexedRecord Item)?> NextAsync(
-        int wanted,
-        CancellationToken cancellationToken
-    )
+    public async Task<long> FillAsync(int wanted, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        while (TakeDue() is [_, ..] due)
+        var cursors = TakeFirstCursors();
+        var rest = RestOf(cursors[0]) with { MaxRows = wanted };
+        var pages = Silos is null
+            ? new IndexPage?[cursors.Count]
+            : await Silos.ReadAsync(
+                cursors.ConvertAll(static cursor => (cursor.Group.Id, cursor.Slots.Count)),
+                rest,
+                cancellationToken
+            );
+        await ReadMissingAsync(cursors, pages, rest, cancellationToken);
+        var count = 0L;
+        for (var at = 0; at < cursors.Count; at++)
         {
-            await FillAsync(due, wanted, cancellationToken);
+            await TakeAsync(cursors[at], pages[at]!, cancellationToken);
+            count += pages[at]!.Count;
         }
 
-        return _entries.Count > 0 ? _entries.Dequeue() : null;
+        return count;
     }
 
     /// <summary>The number of entries.</summary>
-    /// <inheritdoc cref="NextAsync" path="/exception"/>
+    /// <inheritdoc cref="FillAsync" path="/exception"/>
     public async Task<long> CountAsync(CancellationToken cancellationToken)
     {
         var count = 0L;
-        while (TakeDue() is [_, ..] due)
+        while (IsPageDue)
         {
             // The only entries that are returned are those of pending states.
-            count += await FillAsync(due, read.MaxRows, cancellationToken) + _entries.Count;
+            count += await FillAsync(read.MaxRows, cancellationToken) + _entries.Count;
             _entries.Clear();
         }
 
@@ -106,13 +126,12 @@ internal sealed class IndexScan(
     }
 
     /// <summary>The totals of the entries; null if a group can't tell which of them are committed.</summary>
-    /// <inheritdoc cref="NextAsync" path="/exception"/>
+    /// <inheritdoc cref="FillAsync" path="/exception"/>
     public async Task<IndexTotals?> TotalAsync(CancellationToken cancellationToken)
     {
-        cancellationToken.ThrowIfCancellationRequested();
-        while (!_needsStates && TakeDue() is [_, ..] due)
+        while (!_needsStates && IsPageDue)
         {
-            await FillAsync(due, read.MaxRows, cancellationToken);
+            await FillAsync(read.MaxRows, cancellationToken);
         }
 
         return _needsStates ? null : _totals;
@@ -137,104 +156,52 @@ internal sealed class IndexScan(
         return cursors;
     }
 
-    // Cuts cursors that are in order into those of each position.
-    private static List<Cursor[]> ByPosition(ReadOnlySpan<Cursor> cursors)
+    private List<Cursor> TakeFirstCursors()
     {
-        var runs = new List<Cursor[]>();
-        while (!cursors.IsEmpty)
+        var first = _cursors.Dequeue();
+        List<Cursor> cursors = [first];
+        while (_cursors.TryPeek(out _, out var position) && position.Span.SequenceEqual(first.Position.Span))
         {
-            var length = 1;
-            while (length < cursors.Length && cursors[length].Position.Span.SequenceEqual(cursors[0].Position.Span))
-            {
-                length++;
-            }
-
-            runs.Add(cursors[..length].ToArray());
-            cursors = cursors[length..];
+            cursors.Add(_cursors.Dequeue());
         }
 
-        return runs;
+        return cursors;
     }
 
-    // The cursors that may have an entry before the first known one.
-    private List<Cursor>? TakeDue()
+    // Asks each group for which no silo has given a page.
+    private async Task ReadMissingAsync(
+        List<Cursor> cursors,
+        IndexPage?[] pages,
+        IndexRead rest,
+        CancellationToken cancellationToken
+    )
     {
-        var isKnown = _entries.TryPeek(out _, out var first);
-        var due = (List<Cursor>?)null;
-        while (_cursors.TryPeek(out _, out var position) && (!isKnown || read.Order.Compare(position, first) <= 0))
-        {
-            (due ??= []).Add(_cursors.Dequeue());
-        }
-
-        return due;
-    }
-
-    // Reads the next page of some cursors, and returns the sum of the pages' counts.
-    private async Task<long> FillAsync(List<Cursor> cursors, int wanted, CancellationToken cancellationToken)
-    {
-        var count = 0L;
-        var runs = ByPosition(CollectionsMarshal.AsSpan(cursors));
-        for (var first = 0; first < runs.Count; first += Parallelism)
-        {
-            var some = runs.Slice(first, Math.Min(Parallelism, runs.Count - first));
-            var pages = await Task.WhenAll(some.ConvertAll(run => ReadAsync(run, wanted, cancellationToken)));
-            for (var run = 0; run < some.Count; run++)
-            {
-                for (var at = 0; at < some[run].Length; at++)
-                {
-                    await TakeAsync(some[run][at], pages[run][at]!, cancellationToken);
-                    count += pages[run][at]!.Count;
-                }
-            }
-        }
-
-        return count;
-    }
-
-    // Reads the pages of cursors at the same position.
-    private async Task<IndexPage?[]> ReadAsync(Cursor[] cursors, int wanted, CancellationToken cancellationToken)
-    {
-        var rest = RestOf(cursors[0]);
-        var pages =
-            Silos is null || cursors.Length == 1
-                ? new IndexPage?[cursors.Length]
-                : await Silos.ReadAsync(
-                    Array.ConvertAll(cursors, static cursor => (cursor.Group.Id, cursor.Slots.Count)),
-                    ReadOf,
-                    cancellationToken
-                );
-        var alone = new List<Task>();
-        for (var at = 0; at < cursors.Length; at++)
+        var reading = new List<Task>();
+        for (var at = 0; at < cursors.Count; at++)
         {
             if (!cursors[at].Takes(pages[at]))
             {
-                alone.Add(ReadOneAsync(at));
+                reading.Add(ReadOneAsync(at));
             }
 
-            if (alone.Count == Parallelism || at == cursors.Length - 1)
+            if (reading.Count == Parallelism || at == cursors.Count - 1)
             {
-                await Task.WhenAll(alone);
-                alone.Clear();
+                await Task.WhenAll(reading);
+                reading.Clear();
             }
         }
-
-        return pages;
-
-        IndexRead ReadOf(int slots) =>
-            rest with
-            {
-                MaxRows = read.Kind is IndexReadKind.Entries ? ShareOf(wanted, slots) : wanted,
-            };
 
         async Task ReadOneAsync(int at)
         {
             var cursor = cursors[at];
-            var wait = (SlotOwnerWait?)null;
-            while (
-                !cursor.Takes(pages[at] = await ReadAloneAsync(cursor, ReadOf(cursor.Slots.Count), cancellationToken))
-            )
+            var own = ShareOf(rest, cursor.Slots.Count);
+            SlotOwnerWait? wait = null;
+            pages[at] = await ReadAloneAsync(cursor, own, cancellationToken);
+            while (!cursor.Takes(pages[at]))
             {
-                await (wait ??= owners.BeginWait()).PauseAsync(cursor.Group.Id, cursor.Slots.First, cancellationToken);
+                wait ??= owners.BeginWait();
+                await wait.PauseAsync(cursor.Group.Id, cursor.Slots.First, cancellationToken);
+                pages[at] = await ReadAloneAsync(cursor, own, cancellationToken);
             }
         }
     }
@@ -382,6 +349,7 @@ internal sealed class IndexScan(
     private async ValueTask MatchAsync(Cursor cursor, IndexPage page, CancellationToken cancellationToken)
     {
         var group = cursor.Group.Id;
+        _entries.EnsureCapacity(_entries.Count + page.Records.Count);
         foreach (var one in page.Records)
         {
             var indexKey = IndexRowKeys.IndexKeyOf(one.Position);
@@ -433,8 +401,13 @@ internal sealed class IndexScan(
         var grainKey = IndexRowKeys.GrainKeyOf(one.Position);
         var state = await groups.StateOfAsync(group, index, grainKey, one.Record, cancellationToken);
         var (indexKeys, failure) = local.Evaluate(state);
-        return failure is null ? indexKeys
-            : read.Wants(IndexReadFlags.SkipFailed) ? default
+        if (failure is null)
+        {
+            return indexKeys;
+        }
+
+        return read.Wants(IndexReadFlags.SkipFailed)
+            ? default
             : throw new RaftIndexNotReadyException(
                 $"{failure.Message.TrimEnd('.')}. So the query could miss that state. Write or clear the state, or "
                     + $"correct the selector, or skip such states ({nameof(RaftQuery<>.SkipFailedStates)}, --skip-failed).",

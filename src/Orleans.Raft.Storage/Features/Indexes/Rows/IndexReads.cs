@@ -51,18 +51,18 @@ internal sealed class IndexReads
         }
 
         var (reads, page) = Open(rows, constants, read);
-        return reads is null
-            ? page
-            : read.Kind switch
-            {
-                IndexReadKind.Definitions or IndexReadKind.Definition => reads.PageWith(IndexReadResult.Done),
-                IndexReadKind.States => reads.States(read, layout),
-                IndexReadKind.Totals => reads.Totals(read, page.Pending),
-                IndexReadKind.Entries or IndexReadKind.Count => Entries([reads], read)[0] with
-                {
-                    Pending = page.Pending,
-                },
-            };
+        if (reads is null)
+        {
+            return page;
+        }
+
+        return read.Kind switch
+        {
+            IndexReadKind.Definitions or IndexReadKind.Definition => reads.PageWith(IndexReadResult.Done),
+            IndexReadKind.States => reads.States(read, layout),
+            IndexReadKind.Totals => reads.Totals(read, page.Pending),
+            IndexReadKind.Entries or IndexReadKind.Count => Entries([reads], read)[0] with { Pending = page.Pending },
+        };
     }
 
     /// <summary>
@@ -182,7 +182,7 @@ internal sealed class IndexReads
         );
         var scans = Array.ConvertAll(groups, group => group.Positions(ranges, read).GetEnumerator());
         var records = Array.ConvertAll(groups, static _ => new List<IndexedRecord>());
-        var pages = Array.ConvertAll(groups, static group => new IndexPage(IndexReadResult.Done, group._owned));
+        var pages = new IndexPage[groups.Length];
         var heads = new PriorityQueue<int, ReadOnlyMemory<byte>>(read.Order);
         try
         {
@@ -199,13 +199,12 @@ internal sealed class IndexReads
                 {
                     pages[at] = groups[at]
                         .PageWith(groups[at]._index.IsMaintained ? IndexReadResult.Damaged : IndexReadResult.NotReady);
-                    records[at].Clear();
                     continue;
                 }
 
                 records[at].Add(new IndexedRecord(position, record));
-                count = count + 1;
-                bytes = bytes + position.Length + record.PageBytes;
+                count++;
+                bytes += position.Length + record.PageBytes;
                 Advance(at);
             }
         }
@@ -215,14 +214,14 @@ internal sealed class IndexReads
         }
 
         heads.TryPeek(out _, out var next);
-        foreach (var (unfinished, _) in heads.UnorderedItems)
+        while (heads.TryDequeue(out var unfinished, out _))
         {
-            pages[unfinished] = pages[unfinished] with { Next = next };
+            pages[unfinished] = groups[unfinished].PageOf(records[unfinished], next);
         }
 
         for (var at = 0; at < groups.Length; at++)
         {
-            pages[at] = pages[at] with { Records = records[at], Count = records[at].Count };
+            pages[at] ??= groups[at].PageOf(records[at], next: default);
         }
 
         return pages;
@@ -237,6 +236,14 @@ internal sealed class IndexReads
     }
 
     private IndexPage PageWith(IndexReadResult result) => new(result, _owned) { Indexes = [_index] };
+
+    private IndexPage PageOf(List<IndexedRecord> records, ReadOnlyMemory<byte> next) =>
+        new(IndexReadResult.Done, _owned)
+        {
+            Records = records,
+            Count = records.Count,
+            Next = next,
+        };
 
     private IndexPage Pending(IndexRead read)
     {
@@ -258,9 +265,14 @@ internal sealed class IndexReads
         // Queries keep asking while there are too many, and should not read the states each time.
         var counted = Count(Positions(all.Ranges(), all), all.MaxRows);
         var pending = counted is { Count: > 0, Next.IsEmpty: true } ? Entries([this], all)[0] : counted;
-        return pending.Result is not IndexReadResult.Done ? pending
-            : !pending.Next.IsEmpty ? PageWith(IndexReadResult.TooManyPending)
-            : new IndexPage(IndexReadResult.Done, _owned) { Pending = pending.Records };
+        if (pending.Result is not IndexReadResult.Done)
+        {
+            return pending;
+        }
+
+        return pending.Next.IsEmpty
+            ? new IndexPage(IndexReadResult.Done, _owned) { Pending = pending.Records }
+            : PageWith(IndexReadResult.TooManyPending);
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> Positions(List<KeyRange> ranges, IndexRead read)
@@ -450,10 +462,15 @@ internal sealed class IndexReads
         };
     }
 
-    private GrainRecord Wanted(GrainRecord record, ReadOnlyMemory<byte> grainKey, IndexRead read) =>
-        !read.Wants(IndexReadFlags.Payloads) ? record with { Payload = default, BaseBytes = 0 }
-        : record.BaseBytes > 0 ? BaseRow.Join(record, _index.RowOf(grainKey.Span).AsSpan(1), _rows.Get)
-        : record;
+    private GrainRecord Wanted(in GrainRecord record, ReadOnlyMemory<byte> grainKey, in IndexRead read)
+    {
+        if (!read.Wants(IndexReadFlags.Payloads))
+        {
+            return record with { Payload = default, BaseBytes = 0 };
+        }
+
+        return record.BaseBytes > 0 ? BaseRow.Join(record, _index.RowOf(grainKey.Span).AsSpan(1), _rows.Get) : record;
+    }
 
     private bool HasEntries(GrainRecord record, ReadOnlyMemory<byte> grainKey, ushort slot)
     {

@@ -84,8 +84,7 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
     public bool IsUnique => Shape is [UniqueShape, ..];
 
     /// <summary>The columns in its shape, and then the included values.</summary>
-    public ColumnShape[] ColumnShapes =>
-        [.. Shape.Skip(1).Chunk(2).Select(static pair => new ColumnShape((ColumnType)pair[0], pair[1]))];
+    public ColumnShape[] ColumnShapes { get; } = ColumnsIn(Shape);
 
     /// <summary>Whether its entries carry values (docs/safety/indexes.md#included-values).</summary>
     public bool IncludesValues => Shape is [_, .., _, var flags] && (flags & ColumnShape.Included) != 0;
@@ -223,6 +222,17 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
 
     /// <inheritdoc/>
     public override string ToString() => $"'{Name}' version {Version}, {Stage} in slots {Covered}";
+
+    private static ColumnShape[] ColumnsIn(byte[] shape)
+    {
+        var columns = new ColumnShape[(shape.Length - 1) / 2];
+        for (var at = 0; at < columns.Length; at++)
+        {
+            columns[at] = new ColumnShape((ColumnType)shape[(2 * at) + 1], shape[(2 * at) + 2]);
+        }
+
+        return columns;
+    }
 
     private static ulong IdOf(byte[] states, string name, int version, byte[] shape)
     {

@@ -68,9 +68,14 @@ internal sealed class HolderSearch(IndexGroups groups, IndexBuilder? builder)
         };
         var owners = await groups.OwnersAsync(cancellationToken);
         var scan = new IndexScan(groups, owners, values.Index.Stored, values.Index, read) { Builder = builder };
-        while (await scan.NextAsync(parts.Count + 1, cancellationToken) is var (_, entry))
+        var own = values.Wanted[0].Grain;
+        while (scan.HasMore)
         {
-            if (!IndexRowKeys.GrainKeyOf(entry.Position).Span.SequenceEqual(values.Wanted[0].Grain.Span))
+            if (scan.IsPageDue)
+            {
+                await scan.FillAsync(parts.Count + 1, cancellationToken);
+            }
+            else if (!IndexRowKeys.GrainKeyOf(scan.Take().Entry.Position).Span.SequenceEqual(own.Span))
             {
                 return true;
             }
