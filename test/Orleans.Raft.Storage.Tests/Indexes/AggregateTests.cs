@@ -293,9 +293,12 @@ public sealed class AggregateTests
     [Fact]
     public void A_state_with_an_open_transaction_costs_only_its_own_blocks_their_kept_totals()
     {
+        var many = Carts.OnEach("many", static cart =>
+            Enumerable.Range(60 * int.Parse(cart.Text, CultureInfo.InvariantCulture), 60)
+        );
         var open = Carts.OnEach("open", static cart => cart.Text is "3" or "11" ? [true] : Array.Empty<bool>());
         var model = new SplitModel(SplitModel.States, 1, seed: 1);
-        using var silo = new IndexSilo(model, Wide, open);
+        using var silo = new IndexSilo(model, many, open);
         model.Order.Run(async () =>
         {
             await silo.BuildAsync();
@@ -310,10 +313,10 @@ public sealed class AggregateTests
             );
             var settled = all with { OpenTransactions = silo.Get<LocalIndexes>().All[1].Id };
 
-            Assert.Equal((18 * 64, 2), await CountAsync(settled));
-            Assert.Equal((20 * 64, 0), await CountAsync(all));
-            Assert.Equal((18 * 64, 2), await CountAsync(settled with { MaxRows = 5 * 64 }));
-            Assert.Equal((20 * 64, 0), await CountAsync(all));
+            Assert.Equal((18 * 60, 2), await CountAsync(settled));
+            Assert.Equal((20 * 60, 0), await CountAsync(all));
+            Assert.Equal((18 * 60, 2), await CountAsync(settled with { MaxRows = 7 * 64 }));
+            Assert.Equal((20 * 60, 0), await CountAsync(all));
         });
 
         async Task<(long Entries, int LeftOut)> CountAsync(IndexRead read)
