@@ -163,11 +163,12 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
 
             // The first byte of the column tells values from null.
             var present = IndexKeyRange.OfPrefix(bound[..Encode(branch, null, out _).Length]);
-            return present.Intersect(
-                keepsLater
-                    ? new IndexKeyRange(keepsEqual ? equal.From : equal.To, IndexKeyRange.All.To)
-                    : new IndexKeyRange(default, keepsEqual ? equal.To : equal.From)
-            );
+            if (keepsLater)
+            {
+                return present.Intersect(new(keepsEqual ? equal.From : equal.To, IndexKeyRange.All.To));
+            }
+
+            return present.Intersect(new(default, keepsEqual ? equal.To : equal.From));
         }
     }
 

@@ -98,12 +98,8 @@ internal ref struct IndexKeyWriter(Span<byte> buffer)
     {
         // Negative zero equals zero.
         var bits = number == 0 ? 0 : BitConverter.DoubleToUInt64Bits(number);
-        BinaryPrimitives.WriteUInt64BigEndian(
-            Take(8),
-            double.IsNaN(number) ? 0
-                : number < 0 ? ~bits
-                : bits | (1ul << 63)
-        );
+        var ordered = number < 0 ? ~bits : bits | (1ul << 63);
+        BinaryPrimitives.WriteUInt64BigEndian(Take(8), double.IsNaN(number) ? 0 : ordered);
     }
 
     private void WriteDecimal(decimal number)

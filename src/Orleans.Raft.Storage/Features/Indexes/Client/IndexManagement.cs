@@ -203,9 +203,15 @@ internal sealed class IndexManagement(
             owners,
             from => read.From(from).Encode(),
             (group, bytes) =>
-                IndexPage.Decode(group, bytes) is var page && page.Result is IndexReadResult.Done
-                    ? new(page.Records, page.Next, page.Next.IsEmpty)
-                    : throw NotReady(index, IndexGroups.WhyNotReady(group, page)),
+            {
+                var page = IndexPage.Decode(group, bytes);
+                if (page.Result is not IndexReadResult.Done)
+                {
+                    throw NotReady(index, IndexGroups.WhyNotReady(group, page));
+                }
+
+                return new(page.Records, page.Next, page.Next.IsEmpty);
+            },
             static state => state.Position
         );
     }
@@ -235,10 +241,14 @@ internal sealed class IndexManagement(
 
         var record = await groups.StateOfAsync(group, index.Stored, state.Position, state.Record, cancellationToken);
         var (indexKeys, failure) = index.Evaluate(record);
+        if (failure is not null)
+        {
+            return failure.Message;
+        }
 
         // Queries compute the index keys of a pending state themselves.
-        return failure is not null ? failure.Message
-            : stored.IsPending || stored.Is(indexKeys) ? null
+        return stored.IsPending || stored.Is(indexKeys)
+            ? null
             : "The index has other values than the selectors give. If a selector was changed, raise the index's version.";
     }
 

@@ -40,12 +40,17 @@ internal sealed class IndexMonitor(
     public void OnNotReady(StoredIndex index)
     {
         var now = Host.Time.GetTimestamp();
-        _failing[index.Id] =
-            _failing.TryGetValue(index.Id, out var before)
-            && Host.Time.GetElapsedTime(before.Last, now) is var gap
-            && gap <= LongestGap
-                ? new(index, before.First, now, gap)
-                : new(index, now, now, TimeSpan.Zero);
+        if (_failing.TryGetValue(index.Id, out var before))
+        {
+            var gap = Host.Time.GetElapsedTime(before.Last, now);
+            if (gap <= LongestGap)
+            {
+                _failing[index.Id] = new(index, before.First, now, gap);
+                return;
+            }
+        }
+
+        _failing[index.Id] = new(index, now, now, TimeSpan.Zero);
     }
 
     /// <inheritdoc/>

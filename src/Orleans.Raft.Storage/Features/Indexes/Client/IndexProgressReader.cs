@@ -65,17 +65,31 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
             $"Grain {IndexGroups.GrainOf(index!, one.OtherGrain.Span)} has the same value."
         ));
 
-    private string? WhyNotUnique(List<Part> parts) =>
-        parts.Exists(static part => part.Index?.Unique is { Duplicates.Count: > 0 })
-            ? "stored states have the same value. Change or clear all but one of them"
-        : parts.TrueForAll(part =>
-            part.Index?.Unique is { Stage: not UniqueProgress.Types.Stage.Reserving } progress
-            && progress.RecoveredAt >= groups.RecoveredAt
-        )
-            ? null
-        : parts.Exists(static part => part.Reason is not null) ? "it is not ready"
-        : parts.Exists(static part => part.Index?.Unique is null) ? "it waits until all running silos declare it"
-        : "the values of the stored states are being compared";
+    private string? WhyNotUnique(List<Part> parts)
+    {
+        if (parts.Exists(static part => part.Index?.Unique is { Duplicates.Count: > 0 }))
+        {
+            return "stored states have the same value. Change or clear all but one of them";
+        }
+
+        if (parts.TrueForAll(IsGuarded))
+        {
+            return null;
+        }
+
+        if (parts.Exists(static part => part.Reason is not null))
+        {
+            return "it is not ready";
+        }
+
+        return parts.Exists(static part => part.Index?.Unique is null)
+            ? "it waits until all running silos declare it"
+            : "the values of the stored states are being compared";
+    }
+
+    private bool IsGuarded(Part part) =>
+        part.Index?.Unique is { Stage: not UniqueProgress.Types.Stage.Reserving } progress
+        && progress.RecoveredAt >= groups.RecoveredAt;
 
     private LocalIndex? LocalOf(StoredIndex index) => indexes.All.FirstOrDefault(local => local.Id == index.Id);
 
@@ -114,10 +128,15 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
         var count = new IndexRead(IndexReadKind.Count, index.Id, IndexRowKeys.Pending, CountedPending);
         var pending = (await IndexGroups.ReadAsync(group, count, cancellationToken)).Count;
         var failures = pending == 0 ? [] : await FindFailuresAsync(group, index, cancellationToken);
-        reason ??=
-            failures.Count > 0 ? $"a selector fails on the state of grain {failures[0].GrainId}"
-            : pending > 0 ? await WhyQueriesFailAsync(group, index, cancellationToken)
-            : null;
+        if (failures.Count > 0)
+        {
+            reason ??= $"a selector fails on the state of grain {failures[0].GrainId}";
+        }
+        else if (pending > 0)
+        {
+            reason ??= await WhyQueriesFailAsync(group, index, cancellationToken);
+        }
+
         return new Part(own.Index, reason, pending, failures);
     }
 

@@ -41,9 +41,12 @@ internal sealed class LocalIndex(DeclaredIndex declared)
     public override string ToString() => declared.ToString();
 
     private static byte KindOf(DeclaredIndex index) =>
-        index.CountsFromLastWrite ? (byte)1
-        : index.Declaration.IsUnique ? StoredIndex.UniqueShape
-        : (byte)0;
+        index switch
+        {
+            { CountsFromLastWrite: true } => 1,
+            { Declaration.IsUnique: true } => StoredIndex.UniqueShape,
+            _ => 0,
+        };
 
     private static byte[] ShapeOf(RaftIndexColumn column) => [(byte)column.Kind, column.Shape.Flags];
 }

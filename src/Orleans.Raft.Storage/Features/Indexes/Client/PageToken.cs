@@ -37,11 +37,8 @@ internal static class PageToken
         var format = reader.Byte();
         var hash = reader.UInt64();
         var next = reader.Bytes(bytes.Length - FixedSize);
-        if (
-            reader.UInt64() is var checksum && !reader.IsAtEnd
-            || format != Format
-            || checksum != XxHash64.HashToUInt64(bytes.AsSpan(..^sizeof(ulong)))
-        )
+        var checksum = reader.UInt64();
+        if (!reader.IsAtEnd || format != Format || checksum != XxHash64.HashToUInt64(bytes.AsSpan(..^sizeof(ulong))))
         {
             throw new ArgumentException(
                 "The page token is damaged. Pass it on exactly as the previous page gave it.",

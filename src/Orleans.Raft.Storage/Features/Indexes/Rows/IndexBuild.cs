@@ -198,12 +198,15 @@ internal sealed class IndexBuild(StoredGroupConstants storedConstants, IRowLayou
         foreach (var state in states)
         {
             var key = index.RowOf(state.GrainKey.Span);
+            var slot = layout.SlotOf(key);
+            if (!owned.Contains(slot) || rows.Get(key) is not { } row)
+            {
+                continue;
+            }
+
+            var record = RecordRow.Decode(row);
             if (
-                layout.SlotOf(key) is var slot
-                && owned.Contains(slot)
-                && rows.Get(key) is { } row
-                && RecordRow.Decode(row) is var record
-                && record.Version == state.Version
+                record.Version == state.Version
                 && StateIndexKeys.Find(record.IndexKeys, index.Id) is { } indexKeys
                 && (indexKeys.IsPending || index.IsOfWriteTime)
             )
@@ -223,8 +226,11 @@ internal sealed class IndexBuild(StoredGroupConstants storedConstants, IRowLayou
         }
     }
 
-    private static ReadOnlySpan<byte> FirstOf(IndexKeyList indexKeys) =>
-        indexKeys.GetEnumerator() is var all && all.MoveNext() ? all.Current.Span : [];
+    private static ReadOnlySpan<byte> FirstOf(IndexKeyList indexKeys)
+    {
+        var all = indexKeys.GetEnumerator();
+        return all.MoveNext() ? all.Current.Span : [];
+    }
 
     // The record may list index keys from before the index was cleared, so all entries are added, and not only new
     // ones.

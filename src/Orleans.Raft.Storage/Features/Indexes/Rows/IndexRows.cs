@@ -65,10 +65,12 @@ internal sealed class IndexRows : IWriteEffect
     )
     {
         var isWrite = command.Kind is GrainCommandKind.Write;
-        var indexKeys =
-            !isWrite ? default
-            : command.KeepsIndexKeys ? before
-            : command.IndexKeys;
+        var indexKeys = ReadOnlyMemory<byte>.Empty;
+        if (isWrite)
+        {
+            indexKeys = command.KeepsIndexKeys ? before : command.IndexKeys;
+        }
+
         var isCovered = false;
         foreach (var index in Of(rows, constants))
         {

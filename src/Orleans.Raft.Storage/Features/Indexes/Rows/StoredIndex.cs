@@ -146,9 +146,12 @@ internal sealed record StoredIndex(byte[] States, string Name, int Version, byte
         }
 
         // The target of a split may get the row as the source has changed it after giving up the slots.
-        return index.Covered.Contains(owned.First) && index.Covered.Contains(owned.Last)
-            ? index
-            : index.Begin(index.Stage is IndexStage.Dropping ? IndexStage.Dropping : IndexStage.Clearing, owned);
+        if (index.Covered.Contains(owned.First) && index.Covered.Contains(owned.Last))
+        {
+            return index;
+        }
+
+        return index.Begin(index.Stage is IndexStage.Dropping ? IndexStage.Dropping : IndexStage.Clearing, owned);
     }
 
     /// <summary>The index at the start of a stage.</summary>
