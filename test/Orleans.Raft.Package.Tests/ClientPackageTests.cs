@@ -24,6 +24,13 @@ public sealed class ClientPackageTests
         {
             Task<string> Say(string text);
         }
+
+        [Orleans.GenerateSerializer]
+        public sealed class Said
+        {
+            [Orleans.Id(0)]
+            public string Text { get; set; } = "";
+        }
         """;
 
     /// <summary>Takes the voter's address from its second argument, else all of clustering from configuration.</summary>
@@ -33,9 +40,14 @@ public sealed class ClientPackageTests
         using Microsoft.Extensions.Logging;
         using Orleans;
         using Orleans.Hosting;
+        using Orleans.Raft;
 
         internal static class Front
         {
+            public static readonly RaftIndex<Contract.Said> ByText = RaftIndex.For<Contract.IEcho, Contract.Said>("said")
+                .On("by-text", said => said.Text)
+                .Include("length", said => said.Text.Length);
+
             public static async Task RunAsync(string[] args)
             {
                 var builder = Host.CreateApplicationBuilder();
@@ -51,6 +63,9 @@ public sealed class ClientPackageTests
                 await host.StartAsync();
                 var grains = host.Services.GetRequiredService<IGrainFactory>();
                 Console.WriteLine(await grains.GetGrain<Contract.IEcho>("e").Say(args[0]));
+                var query = host.Services.GetRequiredService<IClusterClient>().GetRaftStateReader().Query(ByText);
+                var found = await query.FirstOrDefaultAsync();
+                Console.WriteLine($"Found {found!.State.Text} with {await query.SumAsync<int>("length")} letters.");
                 await host.StopAsync();
             }
         }
@@ -60,8 +75,10 @@ public sealed class ClientPackageTests
     private const string Silo = """
         using Microsoft.Extensions.Hosting;
         using Microsoft.Extensions.Logging;
+        using Orleans;
         using Orleans.Configuration;
         using Orleans.Hosting;
+        using Orleans.Runtime;
 
         if (!int.TryParse(args[0], out var port))
         {
@@ -75,6 +92,11 @@ public sealed class ClientPackageTests
             silo.Configure<SiloOptions>(options => options.SiloName = "s1")
                 .ConfigureEndpoints(System.Net.IPAddress.Loopback, port, port + 100)
                 .UseRaft(raft => raft.DataDirectory = "data")
+                .AddRaftGrainStorageAsDefault(options =>
+                {
+                    options.Indexes.Add(Front.ByText);
+                    options.OpenToClients(Front.ByText);
+                })
         );
         using var host = builder.Build();
         await host.StartAsync();
@@ -82,9 +104,14 @@ public sealed class ClientPackageTests
         Console.ReadLine();
         await host.StopAsync();
 
-        public sealed class Echo : Orleans.Grain, Contract.IEcho
+        public sealed class Echo([PersistentState("said")] IPersistentState<Contract.Said> said) : Grain, Contract.IEcho
         {
-            public Task<string> Say(string text) => Task.FromResult($"The grain says {text}.");
+            public async Task<string> Say(string text)
+            {
+                said.State.Text = text;
+                await said.WriteStateAsync();
+                return $"The grain says {text}.";
+            }
         }
 
         // The calls of silos and clients have one name, and must not be ambiguous.
@@ -102,7 +129,7 @@ public sealed class ClientPackageTests
 
     [Fact]
     [Trait("Suite", "Nightly")]
-    public async Task A_client_calls_grains_without_the_storage_engine_and_may_have_the_silos_package_as_well()
+    public async Task A_client_calls_and_queries_without_the_storage_engine_and_may_have_the_silos_package_as_well()
     {
         using var workshop = new Workshop();
         await workshop.RunAsync(
@@ -154,8 +181,10 @@ public sealed class ClientPackageTests
         );
 
         Assert.All(["front", "both", "front-configured", "both-configured"], text =>
-            Assert.Contains($"The grain says {text}.", printed, StringComparison.Ordinal)
-        );
+        {
+            Assert.Contains($"The grain says {text}.", printed, StringComparison.Ordinal);
+            Assert.Contains($"Found {text} with {text.Length} letters.", printed, StringComparison.Ordinal);
+        });
         Assert.DoesNotContain("ORLEANSRAFT002", printed, StringComparison.Ordinal);
         Assert.Empty(FilesOfTheEngine("front"));
         Assert.NotEmpty(FilesOfTheEngine("both"));
