@@ -231,6 +231,7 @@ public sealed class AggregateTests
             Assert.Equal(0, RowsIn(model[0]));
             var query = silo.Catalog.Query(Including);
             await RefuseAsync<RaftIndexNotReadyException>("upgrade", () => query.SumAsync<long>("cents"));
+            Assert.Equal(IndexGroups.UpgradeReason, Assert.Single(await silo.Management.ListAsync()).Reason);
 
             model.FeatureLevel = FeatureLevels.Aggregates;
             await silo.BuildAsync();

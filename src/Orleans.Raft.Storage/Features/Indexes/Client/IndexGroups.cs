@@ -13,6 +13,10 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <param name="catalog">Knows the time limit of requests.</param>
 internal sealed class IndexGroups(string provider, GroupRouter router, StateRecords records, IFamilyCatalog catalog)
 {
+    /// <summary>Why an index that <see cref="WaitsForUpgrade"/> is not ready.</summary>
+    public const string UpgradeReason =
+        "it includes values, and is built when the upgrade from release 0.7.0 has finished";
+
     private const int Parallelism = 16;
 
     private volatile Tuple<Catalog, long>? _recovery;

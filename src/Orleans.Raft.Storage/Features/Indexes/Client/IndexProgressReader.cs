@@ -118,6 +118,11 @@ internal sealed class IndexProgressReader(IndexGroups groups, LocalIndexes index
         CancellationToken cancellationToken
     )
     {
+        if (groups.WaitsForUpgrade(index))
+        {
+            return new Part(Index: null, IndexGroups.UpgradeReason, 0, []);
+        }
+
         var own = all with { Indexes = [.. all.Indexes.Where(one => one.Id == index.Id)] };
         var reason = own.Index is { Stage: IndexStage.Ready } ? null : IndexGroups.WhyNotReady(group.Id, own);
         if (own.Index is not { IsMaintained: true, IsResolved: false })

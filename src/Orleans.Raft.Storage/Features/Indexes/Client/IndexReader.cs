@@ -445,9 +445,7 @@ internal sealed class IndexReader(IndexGroups groups, LocalIndexes indexes, Clus
                 metadataStore?.RequireOpen();
                 if (groups.WaitsForUpgrade(index))
                 {
-                    throw new IndexIncompleteException(
-                        "it includes values, and is built when the upgrade from release 0.7.0 has finished"
-                    );
+                    throw new IndexIncompleteException(IndexGroups.UpgradeReason);
                 }
 
                 var only =
