@@ -51,6 +51,8 @@ await restarted.StopAsync();
 
 async Task<IHost> StartAsync(string name, string voter, int port, int voterPort)
 {
+    // A new silo refuses to start beside the unused directory of another one.
+    var folder = voter == "s1" ? Root : Path.Combine(Root, "restored");
     var builder = Host.CreateEmptyApplicationBuilder(new());
     builder.Logging.AddSimpleConsole(console => console.SingleLine = true);
     builder.Logging.SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans.Raft", LogLevel.Information);
@@ -60,7 +62,7 @@ async Task<IHost> StartAsync(string name, string voter, int port, int voterPort)
             .UseRaftClustering(clustering => clustering.Voters[voter] = $"127.0.0.1:{args[voterPort]}")
             .AddRaft(raft =>
             {
-                (raft.DataDirectory, raft.HoldsReplicas) = (Path.Combine(Root, name), true);
+                (raft.DataDirectory, raft.HoldsReplicas) = (Path.Combine(folder, name), true);
                 (raft.CompactionEntries, raft.CompactionTailEntries) = (100, 0);
             })
             .AddRaftGrainStorage("raft", storage => storage.Groups = 1)
