@@ -255,7 +255,7 @@ public sealed class AggregateTests
             var query = QueryOf(silo, Wide, stepRows: 100_000);
             Assert.Equal(20 * 64, await query.CountAsync());
             var reads = model[0].Reads;
-            Assert.Equal(20 * 64, await QueryOf(silo, Wide, stepRows: 100).CountAsync());
+            Assert.Equal(20 * 64, await QueryOf(silo, Wide, stepRows: 20).CountAsync());
             Assert.Equal(reads + 1, model[0].Reads);
 
             foreach (var source in (int[])[0, 1])

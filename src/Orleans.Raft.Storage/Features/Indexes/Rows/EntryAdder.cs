@@ -137,8 +137,8 @@ internal sealed class EntryAdder(
             entries++;
         }
 
-        // The end of a query is no good end for a block: the next query has another one.
-        if (endsAtBlock)
+        // Reports repeat their ranges, such as a tenant's. But the many short ranges would crowd the long ones out.
+        if (endsAtBlock || Totals.Entries >= _blockEntries)
         {
             Keep(from, to, totals, []);
         }
