@@ -46,10 +46,17 @@ internal sealed class S3Settings : IStoreSettings
             var text when bool.TryParse(text, out var isForced) => isForced,
             _ => throw new ArgumentException("ForcePathStyle and AWS_S3_FORCE_PATH_STYLE must be true or false."),
         };
-        int? partMiB =
-            PartMiB is null ? null
-            : int.TryParse(PartMiB, CultureInfo.InvariantCulture, out var size) && size is >= 5 and <= 512 ? size
-            : throw new ArgumentException($"{nameof(PartMiB)} must be a whole number from 5 to 512.");
+        int? partMiB = null;
+        if (PartMiB is not null)
+        {
+            if (!int.TryParse(PartMiB, CultureInfo.InvariantCulture, out var size) || size is < 5 or > 512)
+            {
+                throw new ArgumentException($"{nameof(PartMiB)} must be a whole number from 5 to 512.");
+            }
+
+            partMiB = size;
+        }
+
         try
         {
             var client = credentials is null ? new AmazonS3Client(config) : new AmazonS3Client(credentials, config);

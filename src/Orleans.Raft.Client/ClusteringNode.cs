@@ -61,9 +61,12 @@ internal sealed partial class ClusteringNode : IAsyncDisposable
             Handshake,
             settings.Voters,
             () =>
-                _voter is not { } voter ? _last
-                : voter.HasLeader ? voter.Table
-                : null,
+                _voter switch
+                {
+                    null => _last,
+                    { HasLeader: true } voter => voter.Table,
+                    _ => null,
+                },
             settings.ClientTls,
             time,
             loggers.CreateLogger<VoterDirectory>()

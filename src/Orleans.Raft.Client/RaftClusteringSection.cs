@@ -89,13 +89,22 @@ internal static class RaftClusteringSection
         throw new OrleansConfigurationException($"{section.Path}:{key} is '{text}'; expected a whole number.");
     }
 
-    private static TimeSpan Time(IConfigurationSection section, string key, TimeSpan otherwise) =>
-        section[key] is not { } text ? otherwise
+    private static TimeSpan Time(IConfigurationSection section, string key, TimeSpan otherwise)
+    {
+        if (section[key] is not { } text)
+        {
+            return otherwise;
+        }
+
         // .NET takes a plain number for days.
-        : (text.Trim() == "0" || text.Contains(':'))
-        && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time)
-            ? time
-        : throw new OrleansConfigurationException(
+        var isUnambiguous = text.Trim() == "0" || text.Contains(':');
+        if (isUnambiguous && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time))
+        {
+            return time;
+        }
+
+        throw new OrleansConfigurationException(
             $"{section.Path}:{key} is '{text}'; expected hours, minutes and seconds, such as 00:00:10 for ten seconds."
         );
+    }
 }

@@ -42,11 +42,14 @@ internal sealed class ClusteringHealthCheck(ClusteringNode node) : IHealthCheck
             return Task.FromResult(HealthCheckResult.Healthy($"{node.Name} is a spare for the clustering voters."));
         }
 
-        var finding =
-            voter.Finding.Length > 0 ? voter.Finding
-            : voter.HasLeader ? ""
-            : "it knows no leader. It has no vote yet, or no majority of the voters answers it, or another one took its "
+        var finding = voter.Finding;
+        if (finding.Length == 0 && !voter.HasLeader)
+        {
+            finding =
+                "it knows no leader. It has no vote yet, or no majority of the voters answers it, or another one took its "
                 + "place while it was away";
+        }
+
         return Task.FromResult(
             finding.Length == 0
                 ? HealthCheckResult.Healthy($"The clustering voter {node.Name} takes part.")

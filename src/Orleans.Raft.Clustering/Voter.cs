@@ -108,18 +108,43 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
         Replica is null && _silo.Progress.IsSettled && Placement?.StayingOn(_siloSettings.Silo) is null;
 
     /// <summary>Why it takes no part; empty while it does, or is a spare.</summary>
-    public string Finding =>
-        _silo.Progress is { Refusal: null, Restoring: { } restoring } ? restoring
-        : Replica is { Fault: { } fault } ? $"Voter {Name} of the clustering group has stopped: {fault}"
-        : _silo.Progress.Refusal is { } refusal ? refusal
-        : _unreachable is { } unreachable ? unreachable
-        : HasLeader || IsSpare ? ""
-        : _voters.All.Select(static link => link.Refusal).FirstOrDefault(static refusal => refusal is not null)
-            ?? (
-                Replica is not null ? ""
-                : _silo.Registration.IsDone ? "it has only just joined the voters' group"
-                : _silo.Progress.WaitsFor
-            );
+    public string Finding
+    {
+        get
+        {
+            if (_silo.Progress is { Refusal: null, Restoring: { } restoring })
+            {
+                return restoring;
+            }
+
+            if (Replica is { Fault: { } fault })
+            {
+                return $"Voter {Name} of the clustering group has stopped: {fault}";
+            }
+
+            if ((_silo.Progress.Refusal ?? _unreachable) is { } obstacle)
+            {
+                return obstacle;
+            }
+
+            if (HasLeader || IsSpare)
+            {
+                return "";
+            }
+
+            if (_voters.All.Select(static link => link.Refusal).OfType<string>().FirstOrDefault() is { } refusal)
+            {
+                return refusal;
+            }
+
+            if (Replica is not null)
+            {
+                return "";
+            }
+
+            return _silo.Registration.IsDone ? "it has only just joined the voters' group" : _silo.Progress.WaitsFor;
+        }
+    }
 
     /// <inheritdoc/>
     public string? OtherCluster => _machine?.OtherCluster;

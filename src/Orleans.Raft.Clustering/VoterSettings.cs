@@ -164,11 +164,7 @@ internal sealed record VoterSettings
         }
 
         // There are many loopback addresses: a connection to one does not reach a listener on another.
-        return new IPEndPoint(
-            IPAddress.IsLoopback(ip) ? ip
-                : ip.AddressFamily is AddressFamily.InterNetworkV6 ? IPAddress.IPv6Any
-                : IPAddress.Any,
-            port
-        );
+        var any = ip.AddressFamily is AddressFamily.InterNetworkV6 ? IPAddress.IPv6Any : IPAddress.Any;
+        return new IPEndPoint(IPAddress.IsLoopback(ip) ? ip : any, port);
     }
 }

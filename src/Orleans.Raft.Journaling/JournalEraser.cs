@@ -112,7 +112,11 @@ internal sealed class JournalEraser(RaftJournalStorage storage)
         for (var left = await ListAsync(); left is not []; )
         {
             var due = left.FindAll(row => IsDropped(row) || limit.HasPassed);
-            await (due is [] ? Task.Delay(Pause, storage.Time, cancellationToken) : Task.CompletedTask);
+            if (due is [])
+            {
+                await Task.Delay(Pause, storage.Time, cancellationToken);
+            }
+
             foreach (var row in due)
             {
                 await storage.Rows.ProposeAsync(new(JournalMachine.Sweep, row.Key, row.Value), cancellationToken);

@@ -59,11 +59,16 @@ internal sealed partial record AdoNetRow(int Hash, long High, long Low, string? 
         grain is { IsConstructedGenericType: true, FullName: { } name }
         && AssembliesAndBrackets().Replace(name, "") == AssembliesAndBrackets().Replace(StateName, "");
 
-    private static bool IsStoredAsText(GrainType type, string? key) =>
-        !string.IsNullOrWhiteSpace(key)
-        && GrainId.Create(type, key) is var grain
-        && !grain.TryGetGuidKey(out _, out _)
-        && !grain.TryGetIntegerKey(out _, out _);
+    private static bool IsStoredAsText(GrainType type, string? key)
+    {
+        if (string.IsNullOrWhiteSpace(key))
+        {
+            return false;
+        }
+
+        var grain = GrainId.Create(type, key);
+        return !grain.TryGetGuidKey(out _, out _) && !grain.TryGetIntegerKey(out _, out _);
+    }
 
     [GeneratedRegex("""^\{\s*(?:"\$id":\s*"\d+",\s*)?"\$type":\s*"([^"]+)["]""")]
     private static partial Regex NamedClass();

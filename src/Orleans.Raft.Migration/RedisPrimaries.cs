@@ -41,7 +41,11 @@ internal sealed class RedisPrimaries
             return new(redis, [redis.GetServer(primary ?? throw Incomplete("no primary answers"))], []);
         }
 
-        await (isOutdated ? redis.ConfigureAsync() : Task.CompletedTask);
+        if (isOutdated)
+        {
+            await redis.ConfigureAsync();
+        }
+
         var nodes = redis
             .GetServers()
             .Where(static one => one.IsConnected)

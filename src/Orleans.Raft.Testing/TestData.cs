@@ -21,7 +21,11 @@ internal sealed class TestData(TestSilos silos, RaftFaults faults, Waits waits)
     {
         var (storage, id, wrapper) = Locate<T>(grain, stateName, provider);
         WriteFaults.ExemptCaller();
-        await (wrapper is null ? Task.CompletedTask : ReadWrappedAsync(storage, id, wrapper, token));
+        if (wrapper is not null)
+        {
+            await ReadWrappedAsync(storage, id, wrapper, token);
+        }
+
         await silos.DeactivateAsync(grain, token);
         if (wrapper is not null)
         {

@@ -140,9 +140,12 @@ internal static class Recovery
             var description = isSole
                 ? await StoreRecovery.DescribeAsync(engine, engine, survivors[0], none)
                 : await StoreRecovery.DescribeSurvivorsAsync(engine, engine, survivors, none);
-            foreach (var survivor in asksVoters ? survivors : [])
+            if (asksVoters)
             {
-                await output.WriteLineAsync(await AskVotersAsync(engine, survivor.Directory));
+                foreach (var survivor in survivors)
+                {
+                    await output.WriteLineAsync(await AskVotersAsync(engine, survivor.Directory));
+                }
             }
 
             await output.WriteLineAsync(description);

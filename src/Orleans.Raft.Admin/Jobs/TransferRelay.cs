@@ -42,7 +42,14 @@ internal sealed class TransferRelay(AdminSilo silo, JobView job)
         var close = new TransferMessage(job.Id, TransferOperation.Close, step.Step);
         try
         {
-            await (step.Action == "write" ? DownloadAsync(step.Step, context) : UploadAsync(step.Step, context));
+            if (step.Action == "write")
+            {
+                await DownloadAsync(step.Step, context);
+            }
+            else
+            {
+                await UploadAsync(step.Step, context);
+            }
         }
         catch (Exception exception)
         {

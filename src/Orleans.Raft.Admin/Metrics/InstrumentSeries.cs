@@ -41,12 +41,12 @@ internal sealed class InstrumentSeries
             "Counter" => "counter",
             _ => "gauge",
         };
-        _bounds =
-            Type == "histogram"
-                ? instrument.Unit == "ms"
-                    ? LatencyBounds
-                    : SizeBounds
-                : [];
+        _bounds = (Type, instrument.Unit) switch
+        {
+            ("histogram", "ms") => LatencyBounds,
+            ("histogram", _) => SizeBounds,
+            _ => [],
+        };
         var unit = instrument.Unit switch
         {
             "ms" => "_milliseconds",

@@ -28,13 +28,19 @@ internal sealed class ChecklistRoutes : IAdminRoutes
             Items = new Checklist(status, setups, hasVerifiedBackup).Judge(),
             Unchecked = status
                 .Silos.Where(silo => !setups.ContainsKey(silo.Name))
-                .Select(silo => new
-                {
-                    Silo = silo.Name,
-                    Reason = silo.State is not SiloState.Live || silent.Contains(silo.Name) ? "It does not answer."
-                    : silo.Version is { } version ? $"Its release, {version}, has no checklist."
-                    : "It calls neither AddRaftAdmin nor MapRaftAdmin.",
-                }),
+                .Select(silo => new { Silo = silo.Name, Reason = WhyUnchecked(silo.Name, silo.State, silo.Version) }),
         };
+
+        string WhyUnchecked(string silo, SiloState state, string? version)
+        {
+            if (state is not SiloState.Live || silent.Contains(silo))
+            {
+                return "It does not answer.";
+            }
+
+            return version is null
+                ? "It calls neither AddRaftAdmin nor MapRaftAdmin."
+                : $"Its release, {version}, has no checklist.";
+        }
     }
 }

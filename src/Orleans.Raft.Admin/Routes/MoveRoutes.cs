@@ -203,10 +203,17 @@ internal sealed class MoveRoutes : IAdminRoutes
     private static Task<object?> Fetch(AdminCall call)
     {
         var force = call.Optional("force") is "true";
-        RaftStateId? state =
-            (call.Optional("grain") ?? call.Optional("name")) is null ? null
-            : GrainId.TryParse(call.Required("grain"), out var grain) ? new(grain, call.Required("name"))
-            : throw new AdminException(400, "The argument 'grain' must be TYPE/KEY, as a comparison prints it.");
+        RaftStateId? state = null;
+        if (call.Optional("grain") is not null || call.Optional("name") is not null)
+        {
+            if (!GrainId.TryParse(call.Required("grain"), out var grain))
+            {
+                throw new AdminException(400, "The argument 'grain' must be TYPE/KEY, as a comparison prints it.");
+            }
+
+            state = new(grain, call.Required("name"));
+        }
+
         return Check(
             call,
             "fetch",

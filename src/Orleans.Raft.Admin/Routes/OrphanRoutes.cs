@@ -46,14 +46,20 @@ internal sealed class OrphanRoutes : IAdminRoutes
         }
 
         var isEmpty = isComplete && count == 0;
-        await (isEmpty ? Task.CompletedTask : RequireEvidenceAsync(call, orphans));
+        var description = $"There are no {orphans.Noun}s {orphans.Owner}.";
+        if (!isEmpty)
+        {
+            await RequireEvidenceAsync(call, orphans);
+            description = isComplete
+                ? $"This deletes {orphans.Describe(count)} for good."
+                : $"This deletes at least {orphans.Describe(count)} for good. The count was stopped after {CountLimit.TotalSeconds} s.";
+        }
+
         return new
         {
             Count = count,
             IsComplete = isComplete,
-            Description = isEmpty ? $"There are no {orphans.Noun}s {orphans.Owner}."
-            : isComplete ? $"This deletes {orphans.Describe(count)} for good."
-            : $"This deletes at least {orphans.Describe(count)} for good. The count was stopped after {CountLimit.TotalSeconds} s.",
+            Description = description,
             Warning = isEmpty ? null : orphans.Classes.Look().DescribeDoubts(orphans.Type, orphans.StateName),
             Confirmation = isEmpty ? null : $"{orphans.Type}",
         };

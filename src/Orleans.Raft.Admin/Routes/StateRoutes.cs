@@ -110,13 +110,15 @@ internal sealed class StateRoutes : IAdminRoutes
             .Select(call.Silo.Services, call.Optional("provider"))
             .Select(static one => one.Provider)
             .ToList();
-        var provider =
-            providers.Count == 1 ? providers[0]
-            : providers.FindAll(static one => one != "PubSubStore") is [var only] ? only
-            : throw new AdminException(
+        var candidates = providers.Count == 1 ? providers : providers.FindAll(static one => one != "PubSubStore");
+        if (candidates is not [var provider])
+        {
+            throw new AdminException(
                 400,
                 $"Each provider has a state feed of its own. Name one of: {MessageText.List(providers)}."
             );
+        }
+
         var catalog = call.Silo.Services.GetRequiredKeyedService<IRaftStorageCatalog>(provider);
         var page = await catalog.ChangesAsync(call.Optional("cursor"), call.Aborted);
         var keys = new GrainKeys(call.Silo.Services);
@@ -151,10 +153,14 @@ internal sealed class StateRoutes : IAdminRoutes
             var keyKind = keys.KindOf(kind.Type);
 
             // A key sorts directly before the compound keys that extend it.
-            IEnumerable<string> starts =
-                order < 0 ? []
-                : written is null ? [prefix]
-                : GrainKeys.ToStored(keyKind, written).Order(StringComparer.Ordinal);
+            IEnumerable<string> starts = [];
+            if (order >= 0)
+            {
+                starts = written is null
+                    ? [prefix]
+                    : GrainKeys.ToStored(keyKind, written).Order(StringComparer.Ordinal);
+            }
+
             foreach (var start in starts)
             {
                 var found = kind.Store.ScanAsync(kind.KeyOf(start), order == 0 ? after!.Key : [], call.Aborted);

@@ -127,11 +127,20 @@ internal sealed class StreamRoutes : IAdminRoutes
     {
         var streams = Manage(call);
         var id = call.Required("id");
-        var (stream, subscription) =
-            Guid.TryParse(id, out var given) ? (StreamOf(call), given)
-            : (await streams.ListFailingAsync(call.Aborted)).FirstOrDefault(one => one.Id == id) is { } failing
-                ? (failing.Stream, failing.SubscriptionId)
-            : throw new AdminException(404, $"No delivery with the id '{id}' is failing.");
+        StreamId stream;
+        if (Guid.TryParse(id, out var subscription))
+        {
+            stream = StreamOf(call);
+        }
+        else
+        {
+            var all = await streams.ListFailingAsync(call.Aborted);
+            var failing = all.FirstOrDefault(one => one.Id == id)
+                ?? throw new AdminException(404, $"No delivery with the id '{id}' is failing.");
+            stream = failing.Stream;
+            subscription = failing.SubscriptionId;
+        }
+
         return await streams.RemoveSubscriptionAsync(stream, subscription, call.Aborted)
             ? new { Message = "The subscription is removed." }
             : throw new AdminException(404, $"The stream {stream} has no subscription {subscription}.");

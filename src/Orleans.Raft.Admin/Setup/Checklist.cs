@@ -83,11 +83,14 @@ internal sealed class Checklist(ClusterStatus status, Dictionary<string, SiloSet
             new("data-directory", "Store the data under an absolute path.", "docs/production.md#machines", null, []),
             Holders.Union(status.Silos.Where(silo => silo.IsVoter)),
             (_, setup) =>
-                setup.IsInMemory ? "RaftOptions.InMemory is set, so a restart loses the silo's data."
-                : setup.HasRelativeDirectory
-                    ? "A start from another working directory would find no data. Stop the silo, move its data "
-                        + "directory to a persistent volume, and set DataDirectory to that absolute path."
-                : null
+                setup switch
+                {
+                    { IsInMemory: true } => "RaftOptions.InMemory is set, so a restart loses the silo's data.",
+                    { HasRelativeDirectory: true } =>
+                        "A start from another working directory would find no data. Stop the silo, move its data "
+                            + "directory to a persistent volume, and set DataDirectory to that absolute path.",
+                    _ => null,
+                }
         );
 
     private ChecklistItem FileLimits() =>

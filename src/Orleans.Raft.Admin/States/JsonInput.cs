@@ -62,12 +62,17 @@ internal static partial class JsonInput
             (JsonObject members, JsonObject stored) => members
                 .Where(member => member.Key is not ("$id" or "$ref"))
                 .Select(member =>
+                {
+                    if (stored.TryGetPropertyValue(member.Key, out var value))
+                    {
+                        return FindLoss(member.Value, value, isKnown, $"{path}.{member.Key}");
+                    }
+
                     // Serializers of JSON may leave out default values, and types that are the declared ones.
-                    stored.TryGetPropertyValue(member.Key, out var value)
-                        ? FindLoss(member.Value, value, isKnown, $"{path}.{member.Key}")
-                    : member.Key == "$type" || (IsDefault(member.Value) && isKnown(members, member.Key)) ? null
-                    : $"{path}.{member.Key} would not be stored"
-                )
+                    var mayBeLeftOut =
+                        member.Key == "$type" || (IsDefault(member.Value) && isKnown(members, member.Key));
+                    return mayBeLeftOut ? null : $"{path}.{member.Key} would not be stored";
+                })
                 .FirstOrDefault(loss => loss is not null),
             (JsonArray items, JsonArray stored) when items.Count == stored.Count => items
                 .Select((item, at) => FindLoss(item, stored[at], isKnown, $"{path}[{at}]"))

@@ -61,12 +61,16 @@ internal static class JsonRoundTripCheck
     }
 
     // A member without a setter is computed from others.
-    private static string? WhyUnfit(JsonPropertyInfo member, string path, HashSet<Type> seen) =>
-        (member.Get is null || member.Set is null) && member.AssociatedParameter is null
-            ? member.AttributeProvider?.IsDefined(typeof(IdAttribute), inherit: true) is true
-                ? $"{path} is stored, and JSON leaves it out"
-                : null
-            : WhyUnfit(member.PropertyType, path, seen);
+    private static string? WhyUnfit(JsonPropertyInfo member, string path, HashSet<Type> seen)
+    {
+        if (member is { Get: not null, Set: not null } or { AssociatedParameter: not null })
+        {
+            return WhyUnfit(member.PropertyType, path, seen);
+        }
+
+        var isStored = member.AttributeProvider?.IsDefined(typeof(IdAttribute), inherit: true) is true;
+        return isStored ? $"{path} is stored, and JSON leaves it out" : null;
+    }
 
     private static bool HasSubclass(Type type) =>
         !type.IsSealed && Array.Exists(type.Assembly.GetTypes(), other => other.IsSubclassOf(type));

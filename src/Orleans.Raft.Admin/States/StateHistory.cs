@@ -157,20 +157,21 @@ internal sealed class StateHistory(IServiceProvider services, StateIdArguments c
                 var absent = new Version(link.Name, link.Time, link.Cluster, Bytes: null, Checksum: null);
 
                 // The records are known to be the manifest's only at the end of the file.
-                _found.AddRange(
-                    part.Records == 0
-                        ? []
-                        : await reader
-                            .ReadRecordsAsync(link, part, keys, cancellationToken)
-                            .Where(record => !IsErasure(record, link.Time) && choice.Matches(record))
-                            .Select(record =>
-                                (
-                                    new StateId(part.Name, RecordKey.Create(record.GrainId, record.StateName)),
-                                    absent.With(record)
-                                )
+                if (part.Records != 0)
+                {
+                    var records = await reader
+                        .ReadRecordsAsync(link, part, keys, cancellationToken)
+                        .Where(record => !IsErasure(record, link.Time) && choice.Matches(record))
+                        .Select(record =>
+                            (
+                                new StateId(part.Name, RecordKey.Create(record.GrainId, record.StateName)),
+                                absent.With(record)
                             )
-                            .ToListAsync(cancellationToken)
-                );
+                        )
+                        .ToListAsync(cancellationToken);
+                    _found.AddRange(records);
+                }
+
                 if (link.Increment is null)
                 {
                     _fulls.Add((part.Name, absent));

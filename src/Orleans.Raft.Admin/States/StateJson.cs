@@ -210,18 +210,27 @@ internal static class StateJson
     // Orleans also fills members that have no public setter.
     private static void AddSetters(JsonTypeInfo info)
     {
-        foreach (var shown in info.Kind is JsonTypeInfoKind.Object ? info.Properties : [])
+        if (info.Kind is not JsonTypeInfoKind.Object)
+        {
+            return;
+        }
+
+        foreach (var shown in info.Properties)
         {
             var property = shown.AttributeProvider as PropertyInfo;
             var field =
                 shown.AttributeProvider as FieldInfo
                 ?? property?.DeclaringType!.GetField($"<{property.Name}>k__BackingField", Members);
-            var set = shown.Set
-                ?? (
-                    property?.SetMethod is not null ? property.SetValue
-                    : field is not null ? field.SetValue
-                    : default(Action<object, object?>)
-                );
+            var set = shown.Set;
+            if (set is null && property?.SetMethod is not null)
+            {
+                set = property.SetValue;
+            }
+            else if (set is null && field is not null)
+            {
+                set = field.SetValue;
+            }
+
             if (shown.Get is { } get && set is not null)
             {
                 var keepsComparer = shown.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable));

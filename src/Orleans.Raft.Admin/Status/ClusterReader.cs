@@ -225,14 +225,20 @@ internal sealed class ClusterReader(AdminSilo silo)
             var view = GroupView.Of(group, leaving, stopped.Contains(id) || unwritable.Contains(id), name =>
                 ReplicaFindings.WhyNotWriting(seen[name].Report?.Facts) is null
             );
+            var health = view.Health;
+            if (unregistered.Contains(id) && view.Leader is null)
+            {
+                health = GroupHealth.Unregistered;
+            }
+            else if (health < GroupHealth.UnderReplicated && missing?.IsShort(id) is true)
+            {
+                health = GroupHealth.UnderReplicated;
+            }
+
             return view with
             {
                 CanSplit = silo.Local.HasSlots(id.Name) && !unsplittable.Contains(id.Name),
-                Health =
-                    unregistered.Contains(id) && view.Leader is null ? GroupHealth.Unregistered
-                    : view.Health < GroupHealth.UnderReplicated && missing?.IsShort(id) is true
-                        ? GroupHealth.UnderReplicated
-                    : view.Health,
+                Health = health,
                 Configured = missing?.Catalog.PlacementOf(id) is null
                     ? 0
                     : ClusterPlanner.ConfiguredFor(missing.Catalog, id, requests.FactorOf),

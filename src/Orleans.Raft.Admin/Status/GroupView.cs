@@ -119,12 +119,24 @@ internal sealed record GroupView(
         ];
         var working = replicas.Count(one => one.IsWorking);
         var wanted = replicas.Count(one => !one.IsLeaving);
-        var health =
-            lacksMajority && working <= replicas.Length / 2 ? GroupHealth.Unavailable
-            : working < wanted ? GroupHealth.UnderReplicated
-            : group.Leader is null ? GroupHealth.Electing
-            : wanted < replicas.Length ? GroupHealth.Moving
-            : GroupHealth.Healthy;
+        var health = GroupHealth.Healthy;
+        if (lacksMajority && working <= replicas.Length / 2)
+        {
+            health = GroupHealth.Unavailable;
+        }
+        else if (working < wanted)
+        {
+            health = GroupHealth.UnderReplicated;
+        }
+        else if (group.Leader is null)
+        {
+            health = GroupHealth.Electing;
+        }
+        else if (wanted < replicas.Length)
+        {
+            health = GroupHealth.Moving;
+        }
+
         var id = new RaftGroupId(group.Name, group.Index).ToString();
         return new GroupView(id, group.Name, group.Index, health, group.Leader, group.Term, group.Committed, replicas)
         {

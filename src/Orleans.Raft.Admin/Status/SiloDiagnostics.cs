@@ -46,10 +46,13 @@ internal static class SiloDiagnostics
             .ToDictionary(
                 property => property.Name,
                 property =>
-                    property.GetValue(options) is not { } value ? null
-                    : !property.IsDefined(typeof(RedactAttribute)) ? TextOf(value)
-                    : value is IDictionary<string, string> secrets ? TextOf(secrets.Keys)
-                    : "(set)"
+                    property.GetValue(options) switch
+                    {
+                        null => null,
+                        var value when !property.IsDefined(typeof(RedactAttribute)) => TextOf(value),
+                        IDictionary<string, string> secrets => TextOf(secrets.Keys),
+                        _ => "(set)",
+                    }
             );
 
     private static string? VersionOf(Assembly assembly) =>

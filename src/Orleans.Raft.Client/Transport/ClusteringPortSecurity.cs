@@ -186,17 +186,32 @@ internal sealed record AcceptedConnection(
 
     /// <summary>Why an end that has proven this secret may only read the table; null if it has a silo's rights.</summary>
     public string? WhyReadOnly(PeerIdentity peer, string secret) =>
-        (
-            WhyNoSilo is { } reason ? reason
-            : Array.Exists(State.Keys.Secrets, one => one.ForClients == secret) ? "it has only a client's secret"
-            : !State.Allows(isSilo: true, Protection) ? "it speaks plainly, which this cluster's silos no longer may"
-            : Security.Lacks(secret) && !State.AllowsWithoutSecret(isSilo: true, Protection) ? "it lacks the secret"
-            : !peer.IsSilo && !peer.IsVoter ? "it has connected as a client"
-            : null
-        )
-            is { } why
-            ? $"it acts as a silo, but {why}."
-            : null;
+        FindLack(peer, secret) is { } why ? $"it acts as a silo, but {why}." : null;
+
+    private string? FindLack(PeerIdentity peer, string secret)
+    {
+        if (WhyNoSilo is { } reason)
+        {
+            return reason;
+        }
+
+        if (Array.Exists(State.Keys.Secrets, one => one.ForClients == secret))
+        {
+            return "it has only a client's secret";
+        }
+
+        if (!State.Allows(isSilo: true, Protection))
+        {
+            return "it speaks plainly, which this cluster's silos no longer may";
+        }
+
+        if (Security.Lacks(secret) && !State.AllowsWithoutSecret(isSilo: true, Protection))
+        {
+            return "it lacks the secret";
+        }
+
+        return peer.IsSilo || peer.IsVoter ? null : "it has connected as a client";
+    }
 
     /// <inheritdoc cref="PortState.Watch"/>
     public IDisposable? Watch(bool isSilo, string secret, EndPoint? from, Action close) =>

@@ -216,12 +216,20 @@ internal sealed partial class EvictionGate(
     private List<VoterBinding> HeardIn(TableView table) =>
         [
             .. from voter in table.Voters.Values
-            let peer = string.Equals(voter.Name, node.Name, StringComparison.OrdinalIgnoreCase) ? node.Voter?.Self
-            : node.Links.LinkTo(voter.Name) is { IsHeard: true } link ? link.Peer
-            : null
+            let peer = IdentityOf(voter.Name)
             where peer is not null && peer.Store == voter.Store && !voter.IsAheadOf(peer.OpenCounter, peer.Process)
             select voter,
         ];
+
+    private PeerIdentity? IdentityOf(string voter)
+    {
+        if (string.Equals(voter, node.Name, StringComparison.OrdinalIgnoreCase))
+        {
+            return node.Voter?.Self;
+        }
+
+        return node.Links.LinkTo(voter) is { IsHeard: true } link ? link.Peer : null;
+    }
 
     [LoggerMessage(Message = "Silo {Name} ({Silo}) is not evicted for now: {Reason}.")]
     private partial void LogWithheld(LogLevel level, string name, SiloAddress silo, string reason);

@@ -32,14 +32,33 @@ internal static class EvictionRules
                 facts.Table.Voters.Values.Any(voter => IsOn(voter, facts.Target))
                 || JudgeLoss(facts) is not EvictionDelayReason.GroupNeedsIt
             );
-        return facts.EvictAfter is null || hasCrashed ? null
-            : contact.Silence < facts.EvictAfter ? EvictionDelayReason.RecentlyHeard
-            : contact.IsOpen && facts.MayBeDebugged ? EvictionDelayReason.Breakpoint
-            : contact.Silence >= LongSilence ? null
-            // After a network fault, the voters' links are back long before TCP resends on Orleans' connections.
-            : answers ? EvictionDelayReason.VoterAnswers
-            : contact.IsOpen ? JudgeLoss(facts)
-            : null;
+        if (facts.EvictAfter is null || hasCrashed)
+        {
+            return null;
+        }
+
+        if (contact.Silence < facts.EvictAfter)
+        {
+            return EvictionDelayReason.RecentlyHeard;
+        }
+
+        if (contact.IsOpen && facts.MayBeDebugged)
+        {
+            return EvictionDelayReason.Breakpoint;
+        }
+
+        if (contact.Silence >= LongSilence)
+        {
+            return null;
+        }
+
+        // After a network fault, the voters' links are back long before TCP resends on Orleans' connections.
+        if (answers)
+        {
+            return EvictionDelayReason.VoterAnswers;
+        }
+
+        return contact.IsOpen ? JudgeLoss(facts) : null;
     }
 
     /// <summary>

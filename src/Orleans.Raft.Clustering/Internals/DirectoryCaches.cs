@@ -18,7 +18,12 @@ internal sealed class DirectoryCaches(IServiceProvider services)
     /// <summary>Forgets the grains on some silos.</summary>
     public void Forget(IReadOnlySet<SiloAddress> silos)
     {
-        foreach (var field in silos.Count == 0 ? [] : Fields.OfType<FieldInfo>())
+        if (silos.Count == 0)
+        {
+            return;
+        }
+
+        foreach (var field in Fields.OfType<FieldInfo>())
         {
             var cache = services.GetService(field.DeclaringType!) is { } owner
                 ? field.GetValue(owner) as IGrainDirectoryCache

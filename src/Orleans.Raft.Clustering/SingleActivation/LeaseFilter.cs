@@ -60,7 +60,8 @@ internal sealed class LeaseFilter : IIncomingGrainCallFilter
     private async Task HoldAsync(IIncomingGrainCallContext context)
     {
         // LeasedTimerRegistry postpones a tick that has waited in vain.
-        await (IsTick(context) ? _lease.TryHoldAsync() : _lease.HoldAsync()).ConfigureAwait(true);
+        var held = IsTick(context) ? _lease.TryHoldAsync() : _lease.HoldAsync();
+        await held.ConfigureAwait(true);
         await ContinueAsync(context).ConfigureAwait(true);
     }
 

@@ -92,12 +92,8 @@ internal sealed class LeasedTimerRegistry(
             lock (_gate)
             {
                 var left = _dueTime - lease.Since(_changedAt);
-                Inner!.Change(
-                    _dueTime == Timeout.InfiniteTimeSpan ? _dueTime
-                        : left > Again ? left
-                        : Again,
-                    period
-                );
+                var due = left > Again ? left : Again;
+                Inner!.Change(_dueTime == Timeout.InfiniteTimeSpan ? _dueTime : due, period);
             }
 
             return Task.CompletedTask;

@@ -66,11 +66,20 @@ internal sealed class TableMachine : ISnapshotStateMachine, IConfiguredStateMach
         }
 
         var value = Decode(position, command[1..]);
-        var outcome =
-            value.Group != Guid.Empty && value.Group != _catalog.Catalog.Cluster
-                ? new TableOutcome(TableResult.OtherGroup)
-            : value.Kind is TableCommandKind.VoterStarted ? Start(position, value)
-            : _table.Apply(position.Index, value);
+        TableOutcome outcome;
+        if (value.Group != Guid.Empty && value.Group != _catalog.Catalog.Cluster)
+        {
+            outcome = new(TableResult.OtherGroup);
+        }
+        else if (value.Kind is TableCommandKind.VoterStarted)
+        {
+            outcome = Start(position, value);
+        }
+        else
+        {
+            outcome = _table.Apply(position.Index, value);
+        }
+
         Publish();
         Changed?.Invoke(value.Row?.Silo ?? "");
         return outcome.Encode();

@@ -124,10 +124,11 @@ internal static class VoterPlanner
 
         // A group that is about to shrink needs no successors.
         var repair = agreed?.Count < picture.Voters.Length ? new() : Repair(picture, living);
-        var next =
-            repair.Move is not null ? repair
-            : agreed is not null ? Follow(picture, agreed, concerned)
-            : WaitForAgreement(concerned);
+        var next = repair;
+        if (repair.Move is null)
+        {
+            next = agreed is null ? WaitForAgreement(concerned) : Follow(picture, agreed, concerned);
+        }
 
         // New silos that ask for more voters hold nothing up, since no voter lists them. But they wait for that.
         var newcomers = Array.FindAll(picture.All, one =>

@@ -49,29 +49,42 @@ internal static class DiskError
         };
 
     /// <summary>The kind of an error code: errno, or an HRESULT on Windows.</summary>
-    public static DiskErrorKind KindOf(int code) =>
-        OperatingSystem.IsWindows()
-            ? (code & ~0xffff) != WindowsErrors
-                ? DiskErrorKind.Other
-                : (code & 0xffff) switch
-                {
-                    32 or 33 => DiskErrorKind.Locked,
-                    39 or 112 or 1295 => DiskErrorKind.NoRoom,
-                    4 or 1450 => DiskErrorKind.NoHandles,
-                    19 => DiskErrorKind.ReadOnly,
-                    5 => DiskErrorKind.Denied,
-                    _ => DiskErrorKind.Other,
-                }
-            : code switch
-            {
-                1 or 13 => DiskErrorKind.Denied,
-                23 or 24 => DiskErrorKind.NoHandles,
-                28 => DiskErrorKind.NoRoom,
-                30 => DiskErrorKind.ReadOnly,
-                11 or 122 when OperatingSystem.IsLinux() => code == 11 ? DiskErrorKind.Locked : DiskErrorKind.NoRoom,
-                35 or 69 when !OperatingSystem.IsLinux() => code == 35 ? DiskErrorKind.Locked : DiskErrorKind.NoRoom,
-                _ => DiskErrorKind.Other,
-            };
+    public static DiskErrorKind KindOf(int code)
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            return KindOfErrno(code);
+        }
+
+        if ((code & ~0xffff) != WindowsErrors)
+        {
+            return DiskErrorKind.Other;
+        }
+
+        return (code & 0xffff) switch
+        {
+            32 or 33 => DiskErrorKind.Locked,
+            39 or 112 or 1295 => DiskErrorKind.NoRoom,
+            4 or 1450 => DiskErrorKind.NoHandles,
+            19 => DiskErrorKind.ReadOnly,
+            5 => DiskErrorKind.Denied,
+            _ => DiskErrorKind.Other,
+        };
+    }
+
+    private static DiskErrorKind KindOfErrno(int code) =>
+        code switch
+        {
+            1 or 13 => DiskErrorKind.Denied,
+            23 or 24 => DiskErrorKind.NoHandles,
+            28 => DiskErrorKind.NoRoom,
+            30 => DiskErrorKind.ReadOnly,
+            11 when OperatingSystem.IsLinux() => DiskErrorKind.Locked,
+            122 when OperatingSystem.IsLinux() => DiskErrorKind.NoRoom,
+            35 when !OperatingSystem.IsLinux() => DiskErrorKind.Locked,
+            69 when !OperatingSystem.IsLinux() => DiskErrorKind.NoRoom,
+            _ => DiskErrorKind.Other,
+        };
 
     /// <summary>
     /// Whether the device or the file system reports that stored data is bad: EIO, and the codes for a wrong checksum

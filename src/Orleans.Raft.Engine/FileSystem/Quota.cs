@@ -89,9 +89,15 @@ internal static class Quota
 
         // A refusal that has arrived meanwhile stays.
         var measured = Measure(directory);
-        _ = measured is null
-            ? Marked.TryRemove(new(directory, testing))
-            : Marked.TryUpdate(directory, measured, testing);
+        if (measured is null)
+        {
+            Marked.TryRemove(new(directory, testing));
+        }
+        else
+        {
+            Marked.TryUpdate(directory, measured, testing);
+        }
+
         return measured;
     }
 

@@ -38,9 +38,17 @@ internal sealed class DataDirectoryCheck(IServiceProvider services) : ILifecycle
 
         // A silo with a directory of its own may be a holder whose key HoldsReplicas is the misspelled one.
         var mayKeepData = rules.KeepsData || (rules.Configured is not null && Settings.HoldsReplicas is not false);
-        return rules.HasData
-            ? null
-            : (mayKeepData ? services.GetService<MistypedSettings>()?.KeyRefusal : null) ?? rules.FindRefusal();
+        if (rules.HasData)
+        {
+            return null;
+        }
+
+        if (mayKeepData && services.GetService<MistypedSettings>()?.KeyRefusal is { } refusal)
+        {
+            return refusal;
+        }
+
+        return rules.FindRefusal();
     }
 
     private DataDirectoryRules Describe()

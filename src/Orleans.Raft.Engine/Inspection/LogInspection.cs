@@ -113,10 +113,15 @@ internal sealed class LogInspection : IDisposable
     {
         try
         {
+            if (group.Metadata.Length == 0)
+            {
+                return [];
+            }
+
             var members =
-                group.Metadata.Length == 0 ? []
-                : group.Id.Name == "$meta" ? MetaCodec.ReadRecord(group.Metadata).Members
-                : MetaCodec.ReadGroupRecord(group.Metadata).Members;
+                group.Id.Name == "$meta"
+                    ? MetaCodec.ReadRecord(group.Metadata).Members
+                    : MetaCodec.ReadGroupRecord(group.Metadata).Members;
             return members.ToImmutableDictionary(member => member.Replica.Value, member => member.Silo);
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)

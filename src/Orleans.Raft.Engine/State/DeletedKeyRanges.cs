@@ -160,22 +160,20 @@ internal sealed class DeletedKeyRanges
             if (_hits.Count > 0)
             {
                 Replace(gap =>
-                    !_hits.TryGetValue(gap, out var hit) ? [gap]
-                    : gap.Cuts == MaxCuts ? []
-                    :
-                    [
-                        gap with
-                        {
-                            To = hit.Least,
-                            Cuts = gap.Cuts + 1,
-                        },
-                        gap with
-                        {
-                            From = [.. hit.Greatest, 0],
-                            Cuts = gap.Cuts + 1,
-                        },
-                    ]
-                );
+                {
+                    if (!_hits.TryGetValue(gap, out var hit))
+                    {
+                        return [gap];
+                    }
+
+                    if (gap.Cuts == MaxCuts)
+                    {
+                        return [];
+                    }
+
+                    var cut = gap with { Cuts = gap.Cuts + 1 };
+                    return [cut with { To = hit.Least }, cut with { From = [.. hit.Greatest, 0] }];
+                });
             }
         }
 

@@ -148,9 +148,12 @@ internal sealed class WalLogStore : ILogStore
         var rewrite = Interlocked.CompareExchange(ref _rewrite, own, null) ?? own;
         _wakeKeeper.Set();
         await Task.WhenAny(rewrite.Task, _stopped.Task).ConfigureAwait(false);
-        await (rewrite.Task.IsCompleted ? rewrite.Task : throw new IOException(Failure().Message)).ConfigureAwait(
-            false
-        );
+        if (!rewrite.Task.IsCompleted)
+        {
+            throw new IOException(Failure().Message);
+        }
+
+        await rewrite.Task.ConfigureAwait(false);
     }
 
     public LogStoreStatus GetStatus()

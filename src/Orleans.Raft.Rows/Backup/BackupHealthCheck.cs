@@ -16,17 +16,29 @@ internal sealed class BackupHealthCheck(BackupService? service) : IHealthCheck
         var failure = context.Registration.FailureStatus;
         try
         {
-            return Task.FromResult(
-                service is null ? new(failure, "This silo has neither Raft grain storage nor Raft reminders.")
-                : service.Silo.MetadataStore.Closure is var (reason, remedy) ? new(failure, $"{reason} {remedy}")
-                : service.Condition is { } condition ? ResultOf(condition, service, failure)
-                : new(failure, "This silo has not joined its cluster yet.")
-            );
+            return Task.FromResult(Check(failure));
         }
         catch (RaftUnavailableException exception)
         {
             return Task.FromResult(new HealthCheckResult(failure, exception.Message));
         }
+    }
+
+    private HealthCheckResult Check(HealthStatus failure)
+    {
+        if (service is null)
+        {
+            return new(failure, "This silo has neither Raft grain storage nor Raft reminders.");
+        }
+
+        if (service.Silo.MetadataStore.Closure is var (reason, remedy))
+        {
+            return new(failure, $"{reason} {remedy}");
+        }
+
+        return service.Condition is { } condition
+            ? ResultOf(condition, service, failure)
+            : new(failure, "This silo has not joined its cluster yet.");
     }
 
     private static HealthCheckResult ResultOf(BackupCondition condition, BackupService service, HealthStatus failure)

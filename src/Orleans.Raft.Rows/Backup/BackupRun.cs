@@ -102,11 +102,14 @@ internal sealed class BackupRun(
         await BackupManifest.WriteAsync(sink, backup, BackupManifest.Complete, abort);
 
         // A deletion may have been under way at the last check (docs/safety/backups.md#backup-lease).
-        foreach (var part in showsFiles ? backup.Parts : [])
+        if (showsFiles)
         {
-            if (!await sink.HasAsync(backup.Name, part.File, abort))
+            foreach (var part in backup.Parts)
             {
-                throw Deleted(backup);
+                if (!await sink.HasAsync(backup.Name, part.File, abort))
+                {
+                    throw Deleted(backup);
+                }
             }
         }
 
@@ -170,7 +173,12 @@ internal sealed class BackupRun(
     // own groups.
     private async Task RequireUnknownElsewhereAsync(string[] leftOut)
     {
-        foreach (var reply in leftOut.Length == 0 ? [] : await peers.AskAllAsync(new BackupRequest()))
+        if (leftOut.Length == 0)
+        {
+            return;
+        }
+
+        foreach (var reply in await peers.AskAllAsync(new BackupRequest()))
         {
             if (reply.Answer?.Families.FirstOrDefault(family => leftOut.Contains(family)) is { } missing)
             {

@@ -103,7 +103,10 @@ internal static class BackupSchedule
                 yield return backup;
             }
 
-            kept.UnionWith(backup.Problem is not null || metadata.IsUnusable(backup.Name) ? [] : [KeyOf(backup)]);
+            if (backup.Problem is null && !metadata.IsUnusable(backup.Name))
+            {
+                kept.Add(KeyOf(backup));
+            }
         }
 
         foreach (var backup in own[false])

@@ -77,14 +77,20 @@ internal sealed class BackupScheduler(BackupContext silo, BackupPeers peers) : L
         var link = backup is null ? null : step?.LinkOf(backup);
         await Silo.MetadataStore.ChangeAsync(
             metadata =>
-                metadata.Lease == own
-                    ? (backup is null ? metadata : metadata.With(backup, now).WithDamage(name, isDamaged: false)) with
-                    {
-                        Lease = own.End(now, failure) with { Undeleted = undeleted },
-                        Chain = metadata.Chain?.Unpin(link),
-                        Check = backup is null ? metadata.Check : metadata.CheckOrNone.With(RetainedBackup.Of(backup)),
-                    }
-                    : metadata,
+            {
+                if (metadata.Lease != own)
+                {
+                    return metadata;
+                }
+
+                var next = backup is null ? metadata : metadata.With(backup, now).WithDamage(name, isDamaged: false);
+                return next with
+                {
+                    Lease = own.End(now, failure) with { Undeleted = undeleted },
+                    Chain = metadata.Chain?.Unpin(link),
+                    Check = backup is null ? metadata.Check : metadata.CheckOrNone.With(RetainedBackup.Of(backup)),
+                };
+            },
             stopping
         );
     }

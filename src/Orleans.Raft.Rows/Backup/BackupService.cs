@@ -253,11 +253,11 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
             var isFull = backup.Increment is null;
             var wasDamaged = silo.MetadataStore.Known.IsDamaged(name);
             var isOwn = isFull && backup.Cluster == silo.Cluster;
-            await (
-                isOwn || silo.MetadataStore.Known.FaultOf(IncrementName.BaseOf(name)) is not null
-                    ? RecordAsync(name, Record)
-                    : Task.CompletedTask
-            );
+            if (isOwn || silo.MetadataStore.Known.FaultOf(IncrementName.BaseOf(name)) is not null)
+            {
+                await RecordAsync(name, Record);
+            }
+
             return backup;
 
             BackupMetadata Record(BackupMetadata metadata)
@@ -302,11 +302,14 @@ internal sealed class BackupService(BackupContext silo, IMeterFactory meters)
             foreach (var (holder, _) in copies)
             {
                 // A long chain may take more time than a request between silos has.
-                await (
-                    holder == silo.Name
-                        ? silo.RequireSink().DeleteBackupAsync(backup.Name, cancellationToken)
-                        : Peers.DeleteAsync(holder, backup.Name)
-                );
+                if (holder == silo.Name)
+                {
+                    await silo.RequireSink().DeleteBackupAsync(backup.Name, cancellationToken);
+                }
+                else
+                {
+                    await Peers.DeleteAsync(holder, backup.Name);
+                }
             }
         }
         catch (Exception)

@@ -95,11 +95,11 @@ internal sealed class RestoreRun(
             await (_erasures?.BeforeOpeningAsync(cancellationToken) ?? Task.CompletedTask);
             await DeactivateGrainsAsync(cancellationToken);
             emptied = Array.FindAll(emptied, group => backup.Parts.Any(part => part.Name == group.Name));
-            await (
-                emptied is []
-                    ? Task.CompletedTask
-                    : GroupRestore.OpenAsync(silo, peers, begun, emptied, cancellationToken)
-            );
+            if (emptied is not [])
+            {
+                await GroupRestore.OpenAsync(silo, peers, begun, emptied, cancellationToken);
+            }
+
             await OpenAsync(chain, cancellationToken);
             return _erasures is null ? restored : await _erasures.AfterOpeningAsync(restored, cancellationToken);
         }
@@ -455,11 +455,10 @@ internal sealed class RestoreRun(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
         try
         {
-            await (
-                silo.Sink is null
-                    ? Task.CompletedTask
-                    : ClusterLineageFile.WriteAsync(silo, origin, either.Token).WaitAsync(either.Token)
-            );
+            if (silo.Sink is not null)
+            {
+                await ClusterLineageFile.WriteAsync(silo, origin, either.Token).WaitAsync(either.Token);
+            }
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {

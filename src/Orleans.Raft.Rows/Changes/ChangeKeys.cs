@@ -34,10 +34,15 @@ internal static class ChangeKeys
 
     private sealed class Layout(IRowLayout family) : IRowLayout
     {
-        public int SlotOf(ReadOnlySpan<byte> key) =>
-            key is [0, ChangeRecordTable, ..] ? family.SlotOf(RowOf(key))
-            : key.SequenceEqual(Eras) ? IRowLayout.Shared
-            : family.SlotOf(key);
+        public int SlotOf(ReadOnlySpan<byte> key)
+        {
+            if (key is [0, ChangeRecordTable, ..])
+            {
+                return family.SlotOf(RowOf(key));
+            }
+
+            return key.SequenceEqual(Eras) ? IRowLayout.Shared : family.SlotOf(key);
+        }
 
         public byte[]? Seek(ReadOnlySpan<byte> key, SlotRange slots) => key[0] == 0 ? null : family.Seek(key, slots);
 

@@ -29,9 +29,14 @@ internal sealed record GrainItem(GrainId Grain, Func<CancellationToken, Task<boo
     {
         var keys = new Hosting.GrainKeys(services);
         return text =>
-            keys.Parse(text) is var (type, key) ? GrainId.Create(type, key)
-            : GrainId.TryParse(text, out var grain) ? grain
-            : default;
+        {
+            if (keys.Parse(text) is var (type, key))
+            {
+                return GrainId.Create(type, key);
+            }
+
+            return GrainId.TryParse(text, out var grain) ? grain : default;
+        };
     }
 }
 

@@ -43,10 +43,8 @@ internal sealed class ActiveStream(StreamId id, long from)
             isNeeded |= !cursor.TrySkipTo(number);
         }
 
-        var obsolete =
-            !isNeeded ? _recent.Count
-            : _recent.Count >= MaxRecent ? MaxRecent / 2
-            : 0;
+        var excess = _recent.Count >= MaxRecent ? MaxRecent / 2 : 0;
+        var obsolete = isNeeded ? excess : _recent.Count;
         if (obsolete > 0)
         {
             RecentFrom = _recent[obsolete - 1] + 1;

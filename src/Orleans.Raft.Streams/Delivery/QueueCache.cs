@@ -365,9 +365,12 @@ internal sealed class QueueCache(
     // delivered.
     private void FollowFront(QueueHead head)
     {
-        foreach (var held in head.HeldEntries > 0 ? rows.ReadHeld() : [])
+        if (head.HeldEntries > 0)
         {
-            Inherit(held.Stream, Math.Max(held.Oldest, Position));
+            foreach (var held in rows.ReadHeld())
+            {
+                Inherit(held.Stream, Math.Max(held.Oldest, Position));
+            }
         }
 
         Position = head.First;

@@ -83,7 +83,12 @@ internal sealed partial class QueueMonitor(
     {
         var failures = FailureList.Decode(rows.ReadFailures());
         StreamId[] failing = [.. failures.Oldest.Select(static one => one.Stream)];
-        foreach (var open in failures.Total > failing.Length ? [] : checkpoint.ReadOldestOpen(failing.Length + 1))
+        if (failures.Total > failing.Length)
+        {
+            return null;
+        }
+
+        foreach (var open in checkpoint.ReadOldestOpen(failing.Length + 1))
         {
             // A stream is also open while a subscriber joins it.
             if (

@@ -166,11 +166,14 @@ internal sealed partial class QueueReader(
         await earlier;
         try
         {
-            foreach (var (kind, content) in queue.IsLedHere ? progress.TakeCommands() : [])
+            if (queue.IsLedHere)
             {
-                if (!await queue.ProposeAsync(kind, 0, content, CancellationToken.None) || !queue.IsLedHere)
+                foreach (var (kind, content) in progress.TakeCommands())
                 {
-                    break;
+                    if (!await queue.ProposeAsync(kind, 0, content, CancellationToken.None) || !queue.IsLedHere)
+                    {
+                        break;
+                    }
                 }
             }
 

@@ -100,10 +100,16 @@ internal sealed partial class MovingReminderTable(
                 }
 
                 var isLeader = host.LeadsControlGroup;
-                await (
-                    isLeader || pauses % QuietPauses == QuietPauses - 1 ? RequireAllMoveAsync() : Task.CompletedTask
-                );
-                await (isLeader ? CopyAsync(moveState, goal, stopping) : Task.CompletedTask);
+                if (isLeader || pauses % QuietPauses == QuietPauses - 1)
+                {
+                    await RequireAllMoveAsync();
+                }
+
+                if (isLeader)
+                {
+                    await CopyAsync(moveState, goal, stopping);
+                }
+
                 await Task.Delay(Pauses.After(pauses), host.Time, stopping);
             }
             catch (Exception exception) when (!stopping.IsCancellationRequested)

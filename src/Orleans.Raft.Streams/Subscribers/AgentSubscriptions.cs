@@ -39,7 +39,12 @@ internal sealed class AgentSubscriptions(
                     .Where(one => IsNew(before.GetValueOrDefault(one.Key), one.Value))
                     .Select(static one => one.Value),
             ];
-        foreach (var stream in added is [] ? [] : OrleansStreaming.StreamsOf(agent))
+        if (added is [])
+        {
+            return;
+        }
+
+        foreach (var stream in OrleansStreaming.StreamsOf(agent))
         {
             foreach (var one in subscribers.SubscriptionsOf(stream, added))
             {

@@ -89,12 +89,17 @@ internal sealed class SubscriberBindings
         GrainId? grain = null;
         MappingError? error = null;
         var space = stream.GetNamespace();
-        foreach (var (predicate, mapper) in string.IsNullOrWhiteSpace(space) ? [] : _rules)
+        if (string.IsNullOrWhiteSpace(space))
+        {
+            return (null, null);
+        }
+
+        foreach (var (predicate, mapper) in _rules)
         {
             object running = predicate;
             try
             {
-                if (predicate.IsMatch(space!))
+                if (predicate.IsMatch(space))
                 {
                     running = mapper;
                     var key = mapper.GetGrainKeyId(_bindings, stream);

@@ -17,7 +17,14 @@ internal sealed class CallMonitor(RaftFaults faults, TestSilos silos)
         await Crashes.HaltAsync(caller);
         try
         {
-            await (isWatched && faults.Work is { } work ? SendAsync(context, work) : context.Invoke());
+            if (isWatched && faults.Work is { } work)
+            {
+                await SendAsync(context, work);
+            }
+            else
+            {
+                await context.Invoke();
+            }
         }
         finally
         {
@@ -88,7 +95,12 @@ internal sealed class CallMonitor(RaftFaults faults, TestSilos silos)
             var crash = Crashes.Of(call.TargetContext);
             var handling = crash.IsCompleted ? crash : call.Invoke();
             await Task.WhenAny(handling, crash);
-            await (crash.IsCompleted ? throw Crashes.ErrorOf(call.TargetContext) : handling);
+            if (crash.IsCompleted)
+            {
+                throw Crashes.ErrorOf(call.TargetContext);
+            }
+
+            await handling;
             await AnswerAsync(call, work, hasWritten: work.EffectsOf(call.TargetId) != effects);
         }
         finally

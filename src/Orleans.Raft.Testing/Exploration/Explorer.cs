@@ -60,9 +60,12 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
 
             passed.Add(plan);
             _writes.AddRange(run.Seen.Where(static one => one.ByKey.IsWrite));
-            foreach (var longer in plan.Faults.Count < maxFaults ? Extend(plan, run.Seen) : [])
+            if (plan.Faults.Count < maxFaults)
             {
-                open.Enqueue(longer);
+                foreach (var longer in Extend(plan, run.Seen))
+                {
+                    open.Enqueue(longer);
+                }
             }
         }
 
@@ -150,7 +153,15 @@ internal sealed class Explorer(RaftTestCluster test, TestSilos silos, Waits wait
         try
         {
             await story.Arrange().WaitAsync(cancellationToken);
-            await (work.Begun > 0 ? SettleAsync(work, cancellationToken) : test.DrainAsync(cancellationToken));
+            if (work.Begun > 0)
+            {
+                await SettleAsync(work, cancellationToken);
+            }
+            else
+            {
+                await test.DrainAsync(cancellationToken);
+            }
+
             return await TellAndCheckAsync(plan, work, cancellationToken);
         }
         finally

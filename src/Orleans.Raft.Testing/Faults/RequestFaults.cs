@@ -45,7 +45,14 @@ internal sealed class RequestFaults(RaftFaults faults, TestSilos silos, IService
             var injection = await faults.DecideAsync(
                 new(grain.GrainId, StateName: null, Stream: null) { Request = kind }
             );
-            await (injection is null ? request() : FailAsync(grain, injection.Fault, request));
+            if (injection is null)
+            {
+                await request();
+            }
+            else
+            {
+                await FailAsync(grain, injection.Fault, request);
+            }
         }
         finally
         {
@@ -57,11 +64,15 @@ internal sealed class RequestFaults(RaftFaults faults, TestSilos silos, IService
     private static async Task FailAsync(IGrainContext grain, RaftFault fault, Func<Task> request)
     {
         fault.OnReached();
-        await (
-            fault.Kind is FaultKind.UnknownApplied or FaultKind.Crash ? request()
-            : fault.Kind is FaultKind.CrashBefore ? Task.Delay(Crashes.AnswerTime, Waits.Time)
-            : Task.CompletedTask
-        );
+        if (fault.Kind is FaultKind.UnknownApplied or FaultKind.Crash)
+        {
+            await request();
+        }
+        else if (fault.Kind is FaultKind.CrashBefore)
+        {
+            await Task.Delay(Crashes.AnswerTime, Waits.Time);
+        }
+
         if (fault.Kind is FaultKind.Crash or FaultKind.CrashBefore)
         {
             Crashes.CrashAsync(grain).Ignore();

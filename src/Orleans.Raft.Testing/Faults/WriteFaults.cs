@@ -86,11 +86,15 @@ internal sealed class WriteFaults(RaftFaults faults, TestSilos silos, IGrainCont
                 await write.ProposeAsync(cancellationToken);
                 break;
             case FaultKind.Crash or FaultKind.CrashBefore:
-                await (
-                    fault.Kind is FaultKind.Crash
-                        ? write.ProposeAsync(cancellationToken).AsTask()
-                        : Task.Delay(Crashes.AnswerTime, Waits.Time, cancellationToken)
-                );
+                if (fault.Kind is FaultKind.Crash)
+                {
+                    await write.ProposeAsync(cancellationToken);
+                }
+                else
+                {
+                    await Task.Delay(Crashes.AnswerTime, Waits.Time, cancellationToken);
+                }
+
                 if (contexts.GrainContext is { } writer)
                 {
                     Crashes.CrashAsync(writer).Ignore();

@@ -60,11 +60,12 @@ internal static class Crashes
     {
         if (activation is not null && Signals.TryGetValue(activation, out var signal) && signal.Task.IsCompleted)
         {
-            await (
-                await activation.Deactivated.CompletesWithinAsync(LongestEnd, Waits.Time, CancellationToken.None)
-                    ? new TaskCompletionSource().Task
-                    : throw ErrorOf(activation)
-            );
+            if (!await activation.Deactivated.CompletesWithinAsync(LongestEnd, Waits.Time, CancellationToken.None))
+            {
+                throw ErrorOf(activation);
+            }
+
+            await new TaskCompletionSource().Task;
         }
     }
 

@@ -35,11 +35,12 @@ internal sealed class BackupChoice
             return await ChosenBackup.AtAsync(session, Time, from);
         }
 
-        var (own, sink) =
-            from is null ? BackupPlace.Parse(name!)
-            : LocalFiles.IsUrl(name!)
-                ? throw new CommandException(ExitCode.Misused, "give either the backup's URL, or its name and --from.")
-            : (name!, BackupPlace.Open(from));
+        if (from is not null && LocalFiles.IsUrl(name!))
+        {
+            throw new CommandException(ExitCode.Misused, "give either the backup's URL, or its name and --from.");
+        }
+
+        var (own, sink) = from is null ? BackupPlace.Parse(name!) : (name!, BackupPlace.Open(from));
         return new(own, id, sink);
     }
 

@@ -82,13 +82,20 @@ internal sealed class BackupCommand : IRemoteCommand
     /// <summary>The backups of a place, or only the one with a name, as the HTTP API would list them.</summary>
     public static async Task<JsonNode> ListAsync(IRaftBackupSink sink, string? name, Session session)
     {
-        var backups = await LocalBackupWork.RunAsync(async () =>
-            sink is RaftBackupDirectory && !Directory.Exists($"{sink}")
-                ? throw new IOException($"There is no directory {sink}.")
-            : name is null || IncrementName.MayBeBase(name) ? await sink.ListBackupsAsync(session.Interrupted)
-            : await sink.DescribeAsync(name, session.Interrupted) is { } backup ? [backup]
-            : []
-        );
+        var backups = await LocalBackupWork.RunAsync<IReadOnlyList<RaftBackup>>(async () =>
+        {
+            if (sink is RaftBackupDirectory && !Directory.Exists($"{sink}"))
+            {
+                throw new IOException($"There is no directory {sink}.");
+            }
+
+            if (name is null || IncrementName.MayBeBase(name))
+            {
+                return await sink.ListBackupsAsync(session.Interrupted);
+            }
+
+            return await sink.DescribeAsync(name, session.Interrupted) is { } backup ? [backup] : [];
+        });
         var notes = name is null
             ? await LocalBackupWork.RunAsync(session, progress =>
                 InspectAsync(sink, backups, progress, session.Interrupted)
@@ -198,13 +205,14 @@ internal sealed class BackupCommand : IRemoteCommand
 
         return session.Show(all, _ =>
         {
-            session.Rows(
-                all.Items("backups"),
-                FailuresIn(all).Length > 0 ? "The silos that could look store no backup."
-                    : sink is null ? "No running silo stores a backup."
-                    : $"{(sink is RaftBackupDirectory ? from : sink)} has no backup.",
-                [.. ColumnsOf(all)]
-            );
+            var none = sink switch
+            {
+                _ when FailuresIn(all).Length > 0 => "The silos that could look store no backup.",
+                null => "No running silo stores a backup.",
+                RaftBackupDirectory => $"{from} has no backup.",
+                _ => $"{sink} has no backup.",
+            };
+            session.Rows(all.Items("backups"), none, [.. ColumnsOf(all)]);
             foreach (var remark in RemarksOn(all).Where(static remark => remark.Length > 0))
             {
                 session.Note(remark);
@@ -216,11 +224,7 @@ internal sealed class BackupCommand : IRemoteCommand
     {
         yield return ("name", backup => backup.Text("name"));
         yield return ("as of", backup => backup.Items("parts").Length > 0 ? ExactTime(backup, "time") : "-");
-        yield return ("kind", backup => backup.Is("isBeingWritten") ? "being written"
-            : backup["problem"] is not null ? "unusable"
-            : backup.Is("isDamaged") ? "damaged"
-            : backup.Is("isScheduled") ? "scheduled"
-            : "manual");
+        yield return ("kind", DescribeKind);
         yield return ("states", backup => CountAtLastRestorePoint(backup, "states"));
         yield return ("reminders", backup => CountAtLastRestorePoint(backup, "reminders"));
         yield return ("size", backup =>
@@ -246,6 +250,26 @@ internal sealed class BackupCommand : IRemoteCommand
                     : backup["encryption"]?.Text("key") ?? "-"
             );
         }
+    }
+
+    private static string DescribeKind(JsonNode backup)
+    {
+        if (backup.Is("isBeingWritten"))
+        {
+            return "being written";
+        }
+
+        if (backup["problem"] is not null)
+        {
+            return "unusable";
+        }
+
+        if (backup.Is("isDamaged"))
+        {
+            return "damaged";
+        }
+
+        return backup.Is("isScheduled") ? "scheduled" : "manual";
     }
 
     // Increments of earlier releases have no counts, nor have those that were written while the keys were being read.

@@ -183,19 +183,27 @@ internal sealed class GroupCommand : IRemoteCommand
         $"Last audit: {audit.Time("time")}, {audit.Text("result")}"
         + (audit.Text("detail") is { Length: > 0 } detail ? $": {detail}" : "");
 
-    private static string Describe(JsonNode replica) =>
-        replica.Text("silo")
-        + (
-            replica.Is("isLeaving") ? "(leaving)"
-            : replica.Is("isWorking") ? ""
-            : replica.Text("role") switch
-            {
-                "unknown" => "(down)",
-                "follower" or "leader" => "(behind)",
-                "outside" => "(joining)",
-                var role => $"({role})",
-            }
-        );
+    private static string Describe(JsonNode replica)
+    {
+        var silo = replica.Text("silo");
+        if (replica.Is("isLeaving"))
+        {
+            return $"{silo}(leaving)";
+        }
+
+        if (replica.Is("isWorking"))
+        {
+            return silo;
+        }
+
+        return replica.Text("role") switch
+        {
+            "unknown" => $"{silo}(down)",
+            "follower" or "leader" => $"{silo}(behind)",
+            "outside" => $"{silo}(joining)",
+            var role => $"{silo}({role})",
+        };
+    }
 
     private async Task<int> ListAsync(Session session)
     {

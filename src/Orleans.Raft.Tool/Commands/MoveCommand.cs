@@ -154,7 +154,10 @@ internal sealed class MoveCommand : IRemoteCommand
         }
         finally
         {
-            await (hasProblems ? ListAsync() : Task.CompletedTask);
+            if (hasProblems)
+            {
+                await ListAsync();
+            }
         }
 
         async Task ListAsync()

@@ -54,10 +54,14 @@ internal sealed class RestoreCommand : IRemoteCommand
             sink is null ? cluster : await BackupCommand.ListAsync(sink, full, session),
             sink
         );
-        var increment =
-            full == name ? null
-            : sink is null ? await RestorePointResolver.AskAsync(session, ("name", name))
-            : await LocalBackupWork.RunAsync(() => sink.GetCompleteAsync(name, session.Interrupted));
+        RaftBackup? increment = null;
+        if (full != name)
+        {
+            increment = sink is null
+                ? await RestorePointResolver.AskAsync(session, ("name", name))
+                : await LocalBackupWork.RunAsync(() => sink.GetCompleteAsync(name, session.Interrupted));
+        }
+
         var skip = session.Get(_skip) ?? [];
         var includeErased = session.Get(_includeErased);
         var erasures = includeErased

@@ -30,12 +30,7 @@ internal sealed class SiloCommand : IRemoteCommand
             silos,
             ("silo", silo => silo.Text("name")),
             ("state", silo => ColouredText.State(silo.Text("state"))),
-            ("role", silo => (
-                    silo.Is("isDraining") ? "draining"
-                    : silo.Is("isDrained") ? "drained"
-                    : silo.Is("isHolder") ? "holder"
-                    : "worker"
-                ) + (silo.Is("isVoter") ? ",voter" : "")),
+            ("role", silo => RoleOf(silo) + (silo.Is("isVoter") ? ",voter" : "")),
             ("zone", silo => silo.Text("zone", "-")),
             ("address", silo => silo.Text("address", "-")),
             ("replicas", silo => NumericText.Of(silo.Number("replicas"))),
@@ -44,6 +39,21 @@ internal sealed class SiloCommand : IRemoteCommand
             ("free", silo => NumericText.Bytes(silo["disk"].Number("freeBytes"))),
             ("version", silo => silo.Text("version", "-"))
         );
+
+    private static string RoleOf(JsonNode silo)
+    {
+        if (silo.Is("isDraining"))
+        {
+            return "draining";
+        }
+
+        if (silo.Is("isDrained"))
+        {
+            return "drained";
+        }
+
+        return silo.Is("isHolder") ? "holder" : "worker";
+    }
 
     public Command Create(RemoteCommands commands) =>
         new("silo", "Lists, adds, drains and removes silos.")

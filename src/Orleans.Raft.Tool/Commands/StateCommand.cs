@@ -322,23 +322,24 @@ internal sealed class StateCommand : IRemoteCommand
                 IncludeErased(session),
             ]
         );
-        await (
-            backup.Sink is { } sink
-                ? FileTransfer.Upload(session, sink, backup.Name, isStep: true).RunAsync(job)
-                : new JobMonitor(session, job) { IsStep = true }.RunAsync(showResult: null)
-        );
+        if (backup.Sink is { } sink)
+        {
+            await FileTransfer.Upload(session, sink, backup.Name, isStep: true).RunAsync(job);
+        }
+        else
+        {
+            await new JobMonitor(session, job) { IsStep = true }.RunAsync(showResult: null);
+        }
+
         return Warn(session, await session.Client.PostAsync($"jobs/{job.Text("id")}/state"));
     }
 
-    private async Task<int> GetAsync(Session session) =>
-        session.Show(
-            await (
-                _time.HasTime(session) || session.Get(_from) is not null
-                    ? FindInBackupAsync(session)
-                    : FindAsync(session)
-            ),
-            found => Print(session, found)
-        );
+    private async Task<int> GetAsync(Session session)
+    {
+        var isInBackup = _time.HasTime(session) || session.Get(_from) is not null;
+        var state = isInBackup ? await FindInBackupAsync(session) : await FindAsync(session);
+        return session.Show(state, found => Print(session, found));
+    }
 
     private async Task<int> HistoryAsync(Session session)
     {

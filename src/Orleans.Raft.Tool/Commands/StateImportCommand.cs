@@ -133,11 +133,12 @@ internal sealed class StateImportCommand
         var path = session.Get(_file) is "-" ? null : OutputFile.RequireLocal(session.Get(_file)!);
         if (session.Get(_mode) is "replace" && !session.Get(_dryRun))
         {
-            await (
-                path is null && !session.Get(commands.Yes)
-                    ? throw new CommandException(ExitCode.Misused, "add --yes to replace states from standard input.")
-                    : session.ConfirmAsync("Existing states will be overwritten. Only a backup can bring them back.")
-            );
+            if (path is null && !session.Get(commands.Yes))
+            {
+                throw new CommandException(ExitCode.Misused, "add --yes to replace states from standard input.");
+            }
+
+            await session.ConfirmAsync("Existing states will be overwritten. Only a backup can bring them back.");
         }
 
         var totals = Counts.ToDictionary(static name => name, static _ => 0L);

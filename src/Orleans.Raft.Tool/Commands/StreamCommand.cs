@@ -17,12 +17,15 @@ internal sealed class StreamCommand : IRemoteCommand
     public int Order => 53;
 
     /// <summary>A count that the silo ends at a limit, or may not know.</summary>
-    public static NumericText Counted(JsonNode row, string field) =>
-        new(
-            row.Number(field) is not { } count ? "?"
-            : count == row.Number("mostCounted") ? $"{count}+"
-            : $"{count}"
-        );
+    public static NumericText Counted(JsonNode row, string field)
+    {
+        if (row.Number(field) is not { } count)
+        {
+            return new("?");
+        }
+
+        return new(count == row.Number("mostCounted") ? $"{count}+" : $"{count}");
+    }
 
     public Command Create(RemoteCommands commands)
     {

@@ -246,7 +246,10 @@ internal sealed class FileTransfer
 
         try
         {
-            await (_writer.IsComplete && _failure is null ? Task.CompletedTask : _writer.AbandonAsync());
+            if (!_writer.IsComplete || _failure is not null)
+            {
+                await _writer.AbandonAsync();
+            }
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ArgumentException)
         {

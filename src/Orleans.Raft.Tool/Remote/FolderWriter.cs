@@ -120,11 +120,14 @@ internal sealed class FolderWriter(IRaftBackupSink sink, string? download)
             && await sink.DescribeAsync(backup, stopping) is { Problem: not null } remains
         )
         {
-            await (
-                found.Length == begun.Length
-                    ? sink.DeleteIncompleteAsync(remains, stopping)
-                    : sink.DeleteAsync(backup, BackupManifest.Incomplete, stopping)
-            );
+            if (found.Length == begun.Length)
+            {
+                await sink.DeleteIncompleteAsync(remains, stopping);
+            }
+            else
+            {
+                await sink.DeleteAsync(backup, BackupManifest.Incomplete, stopping);
+            }
         }
     }
 

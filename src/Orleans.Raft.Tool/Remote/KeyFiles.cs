@@ -64,15 +64,22 @@ internal static class KeyFiles
             const StringSplitOptions Trimmed = StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries;
             foreach (var entry in line.Split('#')[0].Split(',', Trimmed))
             {
-                var (name, key) =
-                    IsKey(Unquote(entry)) ? ("", Unquote(entry))
-                    : entry.Split('=', 2) is [var left, var right] && IsKey(Unquote(right)) && !IsKey($"{left}=")
-                        ? (left.Trim(), Unquote(right))
-                    : throw new CommandException(
-                        ExitCode.Failed,
-                        $"Line {index + 1} of {source} is not a key. Write KEY or NAME=KEY, where KEY is "
-                            + $"{BackupKeys.KeyBytes} bytes in Base64 or in hexadecimal."
-                    );
+                var name = "";
+                var key = Unquote(entry);
+                if (!IsKey(key))
+                {
+                    if (entry.Split('=', 2) is not [var left, var right] || !IsKey(Unquote(right)) || IsKey($"{left}="))
+                    {
+                        throw new CommandException(
+                            ExitCode.Failed,
+                            $"Line {index + 1} of {source} is not a key. Write KEY or NAME=KEY, where KEY is "
+                                + $"{BackupKeys.KeyBytes} bytes in Base64 or in hexadecimal."
+                        );
+                    }
+
+                    name = left.Trim();
+                    key = Unquote(right);
+                }
 
                 // A name only improves the message about a wrong key, so a key without a usable one gets any.
                 for (var number = keys.Count; !BackupKeys.IsName(name) || !keys.TryAdd(name, key); number++)

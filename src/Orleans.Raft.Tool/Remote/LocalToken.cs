@@ -34,14 +34,16 @@ internal static class LocalToken
             IPAddress[] addresses = IPAddress.TryParse(console.IdnHost, out var literal)
                 ? [literal]
                 : [IPAddress.Loopback, IPAddress.IPv6Loopback];
-            return
-                TokenDiscovery.Read(folder) is { } token
-                && Array.Find(addresses, one =>
-                    TokenDiscovery.Prove(token, challenge, one, console.Port) == proofs.First()
-                )
-                    is { } proven
-                ? (token, console.Scheme == "https" ? console : new UriBuilder(console) { Host = $"{proven}" }.Uri)
-                : throw Refusal("is not known to belong to this port");
+            var token = TokenDiscovery.Read(folder);
+            var proven = Array.Find(addresses, one =>
+                token is not null && TokenDiscovery.Prove(token, challenge, one, console.Port) == proofs.First()
+            );
+            if (token is null || proven is null)
+            {
+                throw Refusal("is not known to belong to this port");
+            }
+
+            return (token, console.Scheme == "https" ? console : new UriBuilder(console) { Host = $"{proven}" }.Uri);
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {

@@ -104,13 +104,21 @@ internal sealed record TlsSettings(
         var isNamed = ServerName is null
             ? !errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch)
             : peer.MatchesHostname(ServerName);
-        var fault =
+        string? fault = null;
+        if (
             errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors)
             && CertificateAuthorities.FindFault(chain) is { } untrusted
-                ? $"{untrusted}. --ca-file names the authorities to trust"
-            : isNamed ? null
-            : $"is not valid for the name '{ServerName ?? ((SslStream)sender).TargetHostName}'. Give one of its names with "
+        )
+        {
+            fault = $"{untrusted}. --ca-file names the authorities to trust";
+        }
+        else if (!isNamed)
+        {
+            fault =
+                $"is not valid for the name '{ServerName ?? ((SslStream)sender).TargetHostName}'. Give one of its names with "
                 + $"--server-name: {string.Join(", ", names.DefaultIfEmpty(peer.GetNameInfo(X509NameType.SimpleName, forIssuer: false)))}";
+        }
+
         return fault is null ? true : throw new CertificateException($"its certificate '{peer.Subject}' {fault}");
     }
 }

@@ -487,8 +487,17 @@ internal sealed partial class RaftSilo
             IsDeadAt = _members.IsDeadAt,
         };
 
-    private CatalogFollower NewFollower() =>
-        new(
+    private CatalogFollower NewFollower()
+    {
+        CatalogMaintenance? upkeep = null;
+        SiloSplits? splits = null;
+        if (!_settings.HasFixedSilos)
+        {
+            upkeep = new(_settings, Control, Roster, _members, Channels);
+            splits = Splits;
+        }
+
+        return new(
             _settings,
             Record,
             Catalog,
@@ -499,11 +508,12 @@ internal sealed partial class RaftSilo
             _highWaterMarks,
             _keeper,
             new CommandSkipper(_settings, _store, Groups, _keeper, Control, Progress),
-            _settings.HasFixedSilos ? null : new CatalogMaintenance(_settings, Control, Roster, _members, Channels),
+            upkeep,
             new FamilyCreator(_settings, Control, Roster, Progress),
-            _settings.HasFixedSilos ? null : Splits,
+            splits,
             Progress
         );
+    }
 
     private async Task FollowAsync()
     {

@@ -14,14 +14,17 @@ internal static partial class AmbiguousSettingValues
     public static string? FindInDirectory(string? path)
     {
         // URLs have a check of their own, which does not repeat their passwords.
-        var flaw =
-            path is null || LocalFiles.IsUrl(path) ? null
-            : path.Length == 0 ? "is empty"
-            : Quote().IsMatch(path) ? "has quotes"
-            : Blank().IsMatch(path) ? "has a stray blank, a control character or a comment"
-            : Variable().IsMatch(path) ? "has a variable that nothing has expanded"
-            : path is [_, ':', '\\' or '/', ..] && !Path.IsPathRooted(path) ? "names a drive of Windows"
-            : null;
+        var flaw = path switch
+        {
+            null => null,
+            _ when LocalFiles.IsUrl(path) => null,
+            "" => "is empty",
+            _ when Quote().IsMatch(path) => "has quotes",
+            _ when Blank().IsMatch(path) => "has a stray blank, a control character or a comment",
+            _ when Variable().IsMatch(path) => "has a variable that nothing has expanded",
+            [_, ':', '\\' or '/', ..] when !Path.IsPathRooted(path) => "names a drive of Windows",
+            _ => null,
+        };
         return flaw is null
             ? null
             : (

@@ -180,9 +180,12 @@ internal sealed partial class LocalRaft : IHealthFindings, IAsyncDisposable
         var members =
             from one in _silos.Members
             where one.Value.Status is not SiloStatus.Dead
-            let state = one.Value.Status is SiloStatus.Active ? SiloState.Live
-            : one.Value.Status.IsTerminating() ? SiloState.Stopping
-            : SiloState.Joining
+            let state = one.Value.Status switch
+            {
+                SiloStatus.Active => SiloState.Live,
+                var status when status.IsTerminating() => SiloState.Stopping,
+                _ => SiloState.Joining,
+            }
             select new SiloHealthInput(one.Key, state)
             {
                 HasReplicas = catalog is not null && Opened.Roster.Occupied(catalog).Contains(one.Key),

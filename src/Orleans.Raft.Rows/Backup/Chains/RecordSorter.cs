@@ -69,7 +69,10 @@ internal sealed class RecordSorter(RestoreOrder order, Func<FileStream> createFi
         // A failure has reached the caller already, unless that has given up before.
         await ((Task)_spare).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         using var file = _file;
-        await (file is null ? Task.CompletedTask : Platform.Current.RunOnOwnThread(() => Shrink(file)));
+        if (file is not null)
+        {
+            await Platform.Current.RunOnOwnThread(() => Shrink(file));
+        }
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> Merge(IEnumerable<ReadOnlyMemory<byte>>[] runs)

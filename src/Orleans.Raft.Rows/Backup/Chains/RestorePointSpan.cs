@@ -74,19 +74,26 @@ internal sealed record RestorePointSpan(
             return full;
         }
 
+        if (fault.Number <= 1)
+        {
+            return full with { Chain = null };
+        }
+
+        if (kept?.Fault == fault || kept?.Intact?.Increments == fault.Number - 1)
+        {
+            return full with { Chain = kept!.Intact };
+        }
+
         // A verification records only the name of the damaged increment, whose time is after the restore point before
         // it. The next check records that restore point.
         return full with
         {
-            Chain =
-                fault.Number <= 1 ? null
-                : kept?.Fault == fault || kept?.Intact?.Increments == fault.Number - 1 ? kept!.Intact
-                : new()
-                {
-                    Increments = fault.Number - 1,
-                    Until = IncrementName.Parse(fault.Name)!.Begun,
-                    Bytes = chain.Bytes,
-                },
+            Chain = new()
+            {
+                Increments = fault.Number - 1,
+                Until = IncrementName.Parse(fault.Name)!.Begun,
+                Bytes = chain.Bytes,
+            },
         };
     }
 

@@ -37,10 +37,12 @@ internal static partial class RestorePointTime
     public static DateTimeOffset Parse(string text, DateTimeOffset now)
     {
         text = text.Trim();
-        var time =
-            text.Equals("now", StringComparison.OrdinalIgnoreCase) ? now
-            : Ago().Match(text) is { Success: true, Length: > 0 } ago ? Before(now, ago)
-            : Absolute(text);
+        if (text.Equals("now", StringComparison.OrdinalIgnoreCase))
+        {
+            return now;
+        }
+
+        var time = Ago().Match(text) is { Success: true, Length: > 0 } ago ? Before(now, ago) : Absolute(text);
         return time <= now
             ? time
             : throw new ArgumentException(
@@ -96,15 +98,24 @@ internal static partial class RestorePointTime
     {
         // 'date -Ins' prints a comma and nine digits, and .NET reads a point and seven.
         var plain = Fraction().Replace(text.ToUpperInvariant(), ".$1");
-        return Read(ZonedFormats)
-            ?? throw new ArgumentException(
-                Read(LocalFormats) is not null
-                    ? $"'{text}' has no time zone, so it could mean moments that are hours apart. Add Z for UTC, or an "
-                        + "offset such as +01:00."
-                : Read("yyyy-MM-dd", "yyyyMMdd") is not null
-                    ? $"'{text}' is a whole day, and not one moment. Add the time and its zone, as in 2027-01-05T14:30:00Z."
-                : $"'{text}' is not a time, or names one that does not exist. Give {Forms}."
+        if (Read(ZonedFormats) is { } moment)
+        {
+            return moment;
+        }
+
+        if (Read(LocalFormats) is not null)
+        {
+            throw new ArgumentException(
+                $"'{text}' has no time zone, so it could mean moments that are hours apart. Add Z for UTC, or an "
+                    + "offset such as +01:00."
             );
+        }
+
+        throw new ArgumentException(
+            Read("yyyy-MM-dd", "yyyyMMdd") is not null
+                ? $"'{text}' is a whole day, and not one moment. Add the time and its zone, as in 2027-01-05T14:30:00Z."
+                : $"'{text}' is not a time, or names one that does not exist. Give {Forms}."
+        );
 
         DateTimeOffset? Read(params string[] formats) =>
             DateTimeOffset.TryParseExact(

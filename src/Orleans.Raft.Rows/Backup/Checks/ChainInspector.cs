@@ -184,20 +184,21 @@ internal sealed class ChainInspector(IRaftBackupSink sink, BackupKeys? keys)
             );
             if (next.Length == 0)
             {
+                var last = reached.MaxBy(static link => link.Time)!;
+                var broken = links[number].FirstOrDefault(static link => link.State.Problem is not null);
+                if (broken is { State.Problem: { } problem })
+                {
+                    return (last, new(broken.Name.Text, number, problem));
+                }
+
+                if (whole is [var orphan, ..])
+                {
+                    var damage = BackupManifest.Damaged(orphan.Name, "the link that it builds on is missing");
+                    return (last, new(orphan.Name, number, damage.Message));
+                }
+
                 var missing = RestorePointTexts.Link(full.Name, number);
-                return (
-                    reached.MaxBy(static link => link.Time)!,
-                    links[number].FirstOrDefault(static link => link.State.Problem is not null)
-                        is { State.Problem: { } problem } broken
-                        ? new(broken.Name.Text, number, problem)
-                    : whole is [var orphan, ..]
-                        ? new(
-                            orphan.Name,
-                            number,
-                            BackupManifest.Damaged(orphan.Name, "the link that it builds on is missing").Message
-                        )
-                    : new(missing, number, $"The {missing} is missing.")
-                );
+                return (last, new(missing, number, $"The {missing} is missing."));
             }
 
             reached = next;

@@ -57,10 +57,16 @@ internal sealed class CheckScheduler(BackupContext silo, BackupPeers peers) : Le
             _known = (last, Silo.Time.GetTimestamp());
         }
 
-        var intervals =
-            (metadata.Chain?.Last?.Silo ?? metadata.LastGood?.Silo) == Silo.Name ? 1
-            : last?.Silo == Silo.Name ? 2
-            : 3;
+        var intervals = 3;
+        if ((metadata.Chain?.Last?.Silo ?? metadata.LastGood?.Silo) == Silo.Name)
+        {
+            intervals = 1;
+        }
+        else if (last?.Silo == Silo.Name)
+        {
+            intervals = 2;
+        }
+
         var waited = Silo.Time.GetElapsedTime(_known.Since);
         return (metadata.LastGood is not null || metadata.Check is not null)
             && waited >= intervals * Interval

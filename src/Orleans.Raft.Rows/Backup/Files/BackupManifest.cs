@@ -46,10 +46,16 @@ internal static class BackupManifest
     )
     {
         var text = JsonSerializer.Serialize(backup with { Chain = null }, Json);
-        var format =
-            backup.Encryption is not null || backup.Increment is not null ? LatestFormat
-            : backup.Parts.Any(static part => part.FeatureLevel > 0) ? LevelFormat
-            : FirstFormat;
+        var format = FirstFormat;
+        if (backup.Encryption is not null || backup.Increment is not null)
+        {
+            format = LatestFormat;
+        }
+        else if (backup.Parts.Any(static part => part.FeatureLevel > 0))
+        {
+            format = LevelFormat;
+        }
+
         var whole = $"{{\"format\": {format}, \"sha256\": \"{ChecksumOf(text)}\", \"backup\": {text}}}\n";
         using var content = new MemoryStream(Encoding.UTF8.GetBytes(whole), writable: false);
         await sink.WriteAsync(backup.Name, file, content, cancellationToken);

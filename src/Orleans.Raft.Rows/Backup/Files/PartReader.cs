@@ -83,13 +83,15 @@ internal sealed class PartReader(
     {
         foreach (var part in backup.Parts)
         {
-            await (
-                keys is null && backup.Encryption is not null
-                    ? ReadBytesAsync(backup, part, use: null, cancellationToken)
-                    : ReadRecordsAsync(backup, part, keys ?? new BackupKeys([]), cancellationToken)
-                        .LongCountAsync(cancellationToken)
-                        .AsTask()
-            );
+            if (keys is null && backup.Encryption is not null)
+            {
+                await ReadBytesAsync(backup, part, use: null, cancellationToken);
+            }
+            else
+            {
+                await ReadRecordsAsync(backup, part, keys ?? new BackupKeys([]), cancellationToken)
+                    .LongCountAsync(cancellationToken);
+            }
         }
     }
 

@@ -156,7 +156,8 @@ internal sealed class ChainStep(BackupContext silo, ChainLink? previous, BackupL
         });
 
         // A recovery of the catalog may have taken it back to earlier eras than the groups have.
-        if (previous is null && kept.Max() is var ahead && ahead > chain.Era)
+        var ahead = previous is null ? kept.Max() : chain.Era;
+        if (ahead > chain.Era)
         {
             await silo.MetadataStore.ChangeAsync(
                 now => now.ChainOrNone.Era < ahead ? now with { Chain = now.ChainOrNone.End(ahead) } : now,

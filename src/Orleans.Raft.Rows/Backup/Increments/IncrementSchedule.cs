@@ -38,16 +38,11 @@ internal static class IncrementSchedule
         // the others go first, since the cause may be its own.
         var pause = Shorter(interval / 2, MaxPause);
         var period = PeriodOf(now, interval);
+        var turn = link.Silo == silo ? 1 : 1.5;
         return chain.Lease switch
         {
             { Ended: { } ended } when ended > now + interval + pause => true,
-            { Ended: { } ended, Failure: not null } last => now - ended
-                >= pause
-                    * (
-                        last.Silo == silo ? 2
-                        : link.Silo == silo ? 1
-                        : 1.5
-                    ),
+            { Ended: { } ended, Failure: not null } last => now - ended >= pause * (last.Silo == silo ? 2 : turn),
             { Ended: not null } last => last.IsBefore(period) && (link.Silo == silo || now - period >= pause),
             _ => true,
         };

@@ -116,7 +116,11 @@ internal sealed class IncrementScheduler(
             throw new ChainEndedException($"another backup has taken the place of '{previous.Name}'");
         }
 
-        await (_followsFailure ? DeleteRemainsAsync(sink, full, own, cancellationToken) : Task.CompletedTask);
+        if (_followsFailure)
+        {
+            await DeleteRemainsAsync(sink, full, own, cancellationToken);
+        }
+
         var step = new ChainStep(Silo, previous, own);
         var run = new BackupRun(Silo, Peers, sink, progress: null, step) { Tally = tally };
         return step.LinkOf(await run.RunAsync(name, isScheduled: true, cancellationToken))!;

@@ -131,13 +131,16 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
         {
             var key = reader.Bytes();
             var (serializerId, payload) = areDeleted ? default : ((uint)reader.Int32(), reader.Bytes());
-            yield return !reader.IsBroken && RecordKey.TryParse(key.Span, out var grain, out var state)
-                ? areDeleted
-                    ? RaftStateRecord.Deletion(grain, state)
-                    : new RaftStateRecord(grain, state, new SerializerId(serializerId), payload)
-                : throw Wrong(
+            if (reader.IsBroken || !RecordKey.TryParse(key.Span, out var grain, out var state))
+            {
+                throw Wrong(
                     "the block before has states that this release can't read; restore with the one that wrote it"
                 );
+            }
+
+            yield return areDeleted
+                ? RaftStateRecord.Deletion(grain, state)
+                : new RaftStateRecord(grain, state, new SerializerId(serializerId), payload);
         }
     }
 
@@ -147,9 +150,12 @@ internal sealed class BackupReader(Stream source, bool isIncrement = false)
         if (name != family && (FamilySettings.IsReserved(name) || FamilySettings.IsReserved(family)))
         {
             throw Wrong(
-                name == FamilySettings.Reminders ? "it has reminders; restore it with IRaftReminderCatalog"
-                : FamilySettings.IsReserved(name) ? $"it has the rows of '{name}'; restore the whole backup"
-                : $"it has the grain states of provider '{name}'; restore it with IRaftStorageCatalog"
+                name switch
+                {
+                    FamilySettings.Reminders => "it has reminders; restore it with IRaftReminderCatalog",
+                    _ when FamilySettings.IsReserved(name) => $"it has the rows of '{name}'; restore the whole backup",
+                    _ => $"it has the grain states of provider '{name}'; restore it with IRaftStorageCatalog",
+                }
             );
         }
     }

@@ -159,19 +159,31 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
         || Math.Abs(request.Now - head.CutoffTime) >= request.Retention
         || tail?.Clears - head.CutoffClears >= MaxClears;
 
-    private static FeedAnswer AnswerOf(GroupConstants constants, MoveGate gate) =>
-        gate.Stage is not MoveStage.Open ? new() { IsMoving = true }
-        : constants.Slots is [var slots] ? new() { First = slots.First, Last = slots.Last }
-        : new();
+    private static FeedAnswer AnswerOf(GroupConstants constants, MoveGate gate)
+    {
+        if (gate.Stage is not MoveStage.Open)
+        {
+            return new() { IsMoving = true };
+        }
 
-    private static bool Continues(GenerationRows rows, FeedHead head, FeedPart part) =>
-        head.Id == part.Id
-        && !IsBefore(part.Position, head.Floor)
-        && part.SeenTail is { } seen
-        && rows.Get([TailPrefix, .. seen.Term.Span]) is { } row
-        && FeedTail.Parser.ParseFrom(row) is var tail
-        && tail.Run == seen.Run
-        && !IsBefore(tail.Last, seen.Last);
+        return constants.Slots is [var slots] ? new() { First = slots.First, Last = slots.Last } : new();
+    }
+
+    private static bool Continues(GenerationRows rows, FeedHead head, FeedPart part)
+    {
+        if (head.Id != part.Id || IsBefore(part.Position, head.Floor) || part.SeenTail is not { } seen)
+        {
+            return false;
+        }
+
+        if (rows.Get([TailPrefix, .. seen.Term.Span]) is not { } row)
+        {
+            return false;
+        }
+
+        var tail = FeedTail.Parser.ParseFrom(row);
+        return tail.Run == seen.Run && !IsBefore(tail.Last, seen.Last);
+    }
 
     // A batch puts the place of a write above the 20 bits that count an entry's commands.
     private ByteString PositionAt(long index, int offset)
@@ -201,15 +213,16 @@ internal sealed class FeedRows(StoredGroupConstants storedConstants, int group) 
     private FeedTail Advance(FeedTail? tail, CommandPosition position, ulong random)
     {
         var term = PositionAt(position.Term, 0);
-        tail =
-            tail?.Term == term
-                ? tail
-                : new()
-                {
-                    Term = term,
-                    Run = random ^ (ulong)position.Index,
-                    Clears = tail?.Clears ?? 0,
-                };
+        if (tail is null || tail.Term != term)
+        {
+            tail = new()
+            {
+                Term = term,
+                Run = random ^ (ulong)position.Index,
+                Clears = tail?.Clears ?? 0,
+            };
+        }
+
         tail.Last = PositionAt(position.Index, position.Offset);
         return tail;
     }

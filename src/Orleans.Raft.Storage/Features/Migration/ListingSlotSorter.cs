@@ -33,11 +33,11 @@ internal static class ListingSlotSorter
 
                 part.Enqueue(states.Current, await SlotOfAsync(states.Current, move.Router, cancellationToken));
                 next = states.MoveNextAsync().AsTask();
-                await (
-                    next.IsCompleted
-                        ? Task.CompletedTask
-                        : next.CompletesWithinAsync(filling.Left, move.Time, cancellationToken)
-                );
+                if (!next.IsCompleted)
+                {
+                    await next.CompletesWithinAsync(filling.Left, move.Time, cancellationToken);
+                }
+
                 var isWhole =
                     !next.IsCompletedSuccessfully || !await next || part.Count >= Platform.Current.Limit(MostStates);
                 while (isWhole && part.TryDequeue(out var id, out _))

@@ -35,11 +35,11 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
     {
         await move.Other.RequireOfMoveAsync((ulong)moveState.FirstEpoch, cancellationToken);
         var sharesRow = await Shared.FindAsync(moveState, cancellationToken);
-        await (
-            sharesRow is null
-                ? Task.CompletedTask
-                : Shared.FindAliasesAsync(moveState, goesBack: false, cancellationToken)
-        );
+        if (sharesRow is not null)
+        {
+            await Shared.FindAliasesAsync(moveState, goesBack: false, cancellationToken);
+        }
+
         await VisitAsync(
             MoveRows.Records,
             async (id, type, token) =>
@@ -159,11 +159,15 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
         };
         var keepsRaft = !moveState.IsOutward && !end.GoesBack;
         var isDown = keepsRaft && !await _probe.AnswersAsync(cancellationToken);
-        await (
-            keepsRaft
-                ? CopyAgainAsync(end, isDown, cancellationToken)
-                : VisitAsync(MoveRows.Pending, RequireWrittenAsync, cancellationToken)
-        );
+        if (keepsRaft)
+        {
+            await CopyAgainAsync(end, isDown, cancellationToken);
+        }
+        else
+        {
+            await VisitAsync(MoveRows.Pending, RequireWrittenAsync, cancellationToken);
+        }
+
         if (moveState.IsOutward)
         {
             await _pass.VisitListedAsync(move.Transfer.RequireKnownAsync, cancellationToken);
@@ -171,11 +175,11 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
 
         // A listing that has not got through once may never end, and must not block the way back.
         var remark = end.GoesBack && moveState.Copied is not null ? await ListAgainAsync(cancellationToken) : null;
-        await (
-            _isListed && !isDown
-                ? Shared.FindAliasesAsync(moveState, end.GoesBack, cancellationToken)
-                : Task.CompletedTask
-        );
+        if (_isListed && !isDown)
+        {
+            await Shared.FindAliasesAsync(moveState, end.GoesBack, cancellationToken);
+        }
+
         await VisitAsync(
             MoveRows.Records,
             (id, type, token) => isDown ? throw Down() : CompareOneAsync(id, type, token),
@@ -213,9 +217,11 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
             await SettlePendingAsync(cancellationToken);
         }
 
-        await (
-            !_guesses.IsEmpty ? CopyGuessesAsync(report.Failed - _guesses.Count, cancellationToken) : Task.CompletedTask
-        );
+        if (!_guesses.IsEmpty)
+        {
+            await CopyGuessesAsync(report.Failed - _guesses.Count, cancellationToken);
+        }
+
         return remark is null ? report : report with { Problems = [.. report.Problems, new(null, remark)] };
     }
 
@@ -244,7 +250,11 @@ internal sealed partial class MoveCheck(ProviderMove move, MoveState moveState, 
     // After a move in, a record under a guessed key does not show that the grain has its state.
     private async Task<MoveOutcome> FindLeftAsync(RaftStateId id, StateClass type, CancellationToken token)
     {
-        await (move.Declared.IsOutward ? Task.CompletedTask : _probe.RequireExactKeyAsync(id, type, token));
+        if (!move.Declared.IsOutward)
+        {
+            await _probe.RequireExactKeyAsync(id, type, token);
+        }
+
         return await move.Transfer.RequireKnownAsync(id, type, token);
     }
 

@@ -184,9 +184,11 @@ internal sealed class MoveManagement(ProviderMove move, MovePeers peers) : IRaft
             );
         }
 
-        await (
-            isOutward ? Task.CompletedTask : new CollidingRows(move, new(move)).RequireDistinctAsync(cancellationToken)
-        );
+        if (!isOutward)
+        {
+            await new CollidingRows(move, new(move)).RequireDistinctAsync(cancellationToken);
+        }
+
         var begun = Begin(isOutward ? RaftMovePhase.Moving : RaftMovePhase.Starting, moveState, marker);
         if (isOutward && !await move.Other.WriteMarkerAsync(begun.Epoch, isMoved: true, cancellationToken))
         {

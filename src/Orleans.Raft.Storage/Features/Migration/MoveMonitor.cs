@@ -103,11 +103,10 @@ internal sealed partial class MoveMonitor(ProviderMove move)
             await RecordSetbackAsync(moveState, cancellationToken);
         }
 
-        await (
-            moveState.Phase is RaftMovePhase.InOther
-                ? move.Held.LoadAsync().WaitAsync(cancellationToken)
-                : Task.CompletedTask
-        );
+        if (moveState.Phase is RaftMovePhase.InOther)
+        {
+            await move.Held.LoadAsync().WaitAsync(cancellationToken);
+        }
     }
 
     private async Task CountAsync(MoveState moveState, CancellationToken cancellationToken)

@@ -85,7 +85,11 @@ internal sealed class MoveRehearsal(ProviderMove move, IProgress<RaftMoveReport>
         var (state, visit) = await move.Transfer.ReadOwnAsync(id, type, cancellationToken);
         try
         {
-            await (state is null ? Task.CompletedTask : _probe.RequireRoomAsync(type, state, cancellationToken));
+            if (state is not null)
+            {
+                await _probe.RequireRoomAsync(type, state, cancellationToken);
+            }
+
             return MoveOutcome.Uncounted;
         }
         catch (RaftUnavailableException exception)

@@ -373,9 +373,11 @@ internal sealed partial class MovingGrainStorage(IStateOperations raft, Provider
         };
         try
         {
-            await (
-                MoveETags.IsOfRaft(passed.ETag) ? TranslateAsync(call, passed, cancellationToken) : Task.CompletedTask
-            );
+            if (MoveETags.IsOfRaft(passed.ETag))
+            {
+                await TranslateAsync(call, passed, cancellationToken);
+            }
+
             await PassAsync(move.Other.Storage, (call.Operation, call.Id), passed, cancellationToken);
         }
         catch (InconsistentStateException)

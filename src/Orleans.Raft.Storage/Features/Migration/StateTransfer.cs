@@ -190,11 +190,11 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
         )
         {
             // A conflict may come from another writer, which the next round then notices.
-            await (
-                found.Gate.IsWatched
-                    ? move.Groups.TryMarkAsync(reserved, found.PendingVersion, cancellationToken)
-                    : Task.CompletedTask
-            );
+            if (found.Gate.IsWatched)
+            {
+                await move.Groups.TryMarkAsync(reserved, found.PendingVersion, cancellationToken);
+            }
+
             return MoveOutcome.Pending;
         }
 
@@ -255,11 +255,12 @@ internal sealed partial class StateTransfer(ProviderMove move, IActivatorProvide
             return MoveOutcome.Uncounted;
         }
 
-        await (
-            objection is null
-                ? move.Groups.OverwriteAsync(found, cancellationToken)
-                : throw new RaftException(objection)
-        );
+        if (objection is not null)
+        {
+            throw new RaftException(objection);
+        }
+
+        await move.Groups.OverwriteAsync(found, cancellationToken);
         return MoveOutcome.Present(record.StateBytes);
     }
 

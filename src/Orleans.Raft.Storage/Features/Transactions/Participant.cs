@@ -118,7 +118,11 @@ internal sealed partial class Participant<T>(
             early = UniqueValuesOf?.Invoke(own.Value).Except(held!).Any() is true ? own : null;
             return returned;
         });
-        await (early is null ? Task.CompletedTask : StoreEarlyAsync(early, info));
+        if (early is not null)
+        {
+            await StoreEarlyAsync(early, info);
+        }
+
         return result;
     }
 

@@ -86,12 +86,16 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
             });
 
     /// <summary>Only checks the record.</summary>
-    public async Task CheckAsync() =>
-        await (
-            _direct is null
-                ? RewriteAsync()
-                : ReadUnchangedAsync(await router.LocateAsync(id.GrainId, id.StateName, default))
-        );
+    public async Task CheckAsync()
+    {
+        if (_direct is null)
+        {
+            await RewriteAsync();
+            return;
+        }
+
+        await ReadUnchangedAsync(await router.LocateAsync(id.GrainId, id.StateName, default));
+    }
 
     /// <summary>Checks the record, or rewrites it while the managers of an earlier release may be running.</summary>
     public async Task ConfirmReadAsync()
@@ -99,7 +103,14 @@ internal sealed class ParticipantRecord<T>(RaftStateId id, IGrainStorage storage
         var mayCheck =
             _direct is not null
             && (await router.OwnersAsync(default)).Family.Catalog.FeatureLevel >= FeatureLevels.CheckedReads;
-        await (mayCheck ? CheckAsync() : RewriteAsync());
+        if (mayCheck)
+        {
+            await CheckAsync();
+        }
+        else
+        {
+            await RewriteAsync();
+        }
     }
 
     private async Task<GrainRecord?> ReadUnchangedAsync(StateLocation location)

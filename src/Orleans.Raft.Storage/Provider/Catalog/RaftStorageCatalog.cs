@@ -218,7 +218,11 @@ internal sealed class RaftStorageCatalog(
         Cluster.EmptiedGroups.EnterRestore();
         var backup = new BackupReader(source);
         await backup.CheckAsync(cancellationToken);
-        await (source.CanSeek ? RestoreHistoryAsync() : Task.CompletedTask);
+        if (source.CanSeek)
+        {
+            await RestoreHistoryAsync();
+        }
+
         var (records, erasures) = await OpenAsync(source, backup, options.IncludeErased, cancellationToken);
         if (Expiry is not null && !options.DryRun)
         {
@@ -228,11 +232,11 @@ internal sealed class RaftStorageCatalog(
         var counts = await ImportAsync(records, options, ImportSource.Backup, erasures, cancellationToken);
 
         // Such a stream shows its history too late to refuse anything now. The next start judges it.
-        await (
-            source.CanSeek || backup.Metadata.IsEmpty || options.DryRun
-                ? Task.CompletedTask
-                : History.RestoreAsync(ReleaseHistory.Decode(backup.Metadata), cancellationToken)
-        );
+        if (!source.CanSeek && !backup.Metadata.IsEmpty && !options.DryRun)
+        {
+            await History.RestoreAsync(ReleaseHistory.Decode(backup.Metadata), cancellationToken);
+        }
+
         return counts;
 
         async Task RestoreHistoryAsync()
@@ -245,7 +249,10 @@ internal sealed class RaftStorageCatalog(
             var start = source.Position;
             var samples = await History.CheckBackupAsync(backup.Metadata, ReadAgain, cancellationToken);
             source.Position = start;
-            await (options.DryRun ? Task.CompletedTask : History.RestoreAsync(samples, cancellationToken));
+            if (!options.DryRun)
+            {
+                await History.RestoreAsync(samples, cancellationToken);
+            }
 
             IAsyncEnumerable<RaftStateRecord> ReadAgain()
             {

@@ -182,7 +182,15 @@ internal sealed class StateAccess(
         try
         {
             // The provider keeps the tombstone of this class, whatever its options say.
-            await (IsTransactional(found.Id) ? ClearAsync<TransactionalStateRecord<object>>() : ClearAsync<int>());
+            if (IsTransactional(found.Id))
+            {
+                await ClearAsync<TransactionalStateRecord<object>>();
+            }
+            else
+            {
+                await ClearAsync<int>();
+            }
+
             return true;
         }
         catch (InconsistentStateException)

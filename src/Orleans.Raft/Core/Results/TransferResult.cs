@@ -13,6 +13,13 @@ namespace Orleans.Raft.Core;
 public readonly record struct TransferResult(bool IsAccepted, bool IsForwarded, RefusalReason Reason, ReplicaId Leader)
 {
     /// <inheritdoc/>
-    public override string ToString() =>
-        IsAccepted ? (IsForwarded ? "forwarded" : "accepted") : $"refused: {Reason}, leader {Leader}";
+    public override string ToString()
+    {
+        if (!IsAccepted)
+        {
+            return $"refused: {Reason}, leader {Leader}";
+        }
+
+        return IsForwarded ? "forwarded" : "accepted";
+    }
 }

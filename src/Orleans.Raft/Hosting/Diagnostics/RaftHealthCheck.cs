@@ -44,15 +44,17 @@ internal sealed class RaftHealthCheck(LocalRaft raft, bool asksReadiness) : IHea
 
         // A silo that fails the liveness check is restarted. So a fault that survives restarts only degrades the check:
         // otherwise all silos, which stop at the same command, would be restarted for ever.
-        var status =
-            isWell
-                ? (
-                    asksReadiness || health is { Waits: null, Rejection: null, IsDamaged: false, Findings.Count: 0 }
-                        ? HealthStatus.Healthy
-                        : HealthStatus.Degraded
-                )
-            : asksReadiness || health.MayRestartHelp ? context.Registration.FailureStatus
-            : HealthStatus.Degraded;
+        var isFlawless = health is { Waits: null, Rejection: null, IsDamaged: false, Findings.Count: 0 };
+        var status = HealthStatus.Degraded;
+        if (isWell && (asksReadiness || isFlawless))
+        {
+            status = HealthStatus.Healthy;
+        }
+        else if (!isWell && (asksReadiness || health.MayRestartHelp))
+        {
+            status = context.Registration.FailureStatus;
+        }
+
         return new HealthCheckResult(status, health.Advise(), data: data);
     }
 }

@@ -52,12 +52,14 @@ internal static class StatusMerge
         var id = member.Replica.Value;
         var peer = leader?.Peers.FirstOrDefault(peer => peer.Replica == id);
         var applied = report?.Applied ?? 0;
-        var state =
-            report is { Fault.Length: > 0 } ? FirstLine(report.Fault)
-            : report is null ? "unreachable"
-            : member.IsLeaving ? "leaving"
-            : report.HeldUp.Length > 0 ? FirstLine(report.HeldUp)
-            : peer?.State ?? "-";
+        var state = report switch
+        {
+            null => "unreachable",
+            { Fault.Length: > 0 } => FirstLine(report.Fault),
+            _ when member.IsLeaving => "leaving",
+            { HeldUp.Length: > 0 } => FirstLine(report.HeldUp),
+            _ => peer?.State ?? "-",
+        };
         return new RaftReplicaStatus(
             member.Silo,
             id,

@@ -188,6 +188,16 @@ internal sealed class ClusterRecovery
             0,
             default
         ));
+        var level = FeatureLevels.Holders;
+        if (!catalog.Dropped.IsEmpty)
+        {
+            level = FeatureLevels.Drops;
+        }
+        else if (records.Any(static record => !record.Family.Splits.IsEmpty))
+        {
+            level = FeatureLevels.Splits;
+        }
+
         return catalog with
         {
             Version =
@@ -195,12 +205,7 @@ internal sealed class ClusterRecovery
                     .Select(static record => Math.Max(record.Family.Incarnation, record.RecoveredAt))
                     .Concat([_control.Meta.Last.Index, _control.Meta.Applied.Position.Index])
                     .Max() + 1,
-            FeatureLevel = Math.Max(
-                catalog.FeatureLevel,
-                !catalog.Dropped.IsEmpty ? FeatureLevels.Drops
-                    : records.Any(static record => !record.Family.Splits.IsEmpty) ? FeatureLevels.Splits
-                    : FeatureLevels.Holders
-            ),
+            FeatureLevel = Math.Max(catalog.FeatureLevel, level),
 
             // The new cluster must accept the openings of restored copies, too.
             Silos =

@@ -74,16 +74,25 @@ internal sealed partial record CertificateFile(string Path, byte[] Bytes)
         var blocks = ReadBlocks();
         try
         {
-            X509Certificate2Collection found =
-                blocks is not null
-                    ?
-                    [
-                        .. blocks
-                            .Where(static one => one.Label == "CERTIFICATE")
-                            .Select(static one => X509CertificateLoader.LoadCertificate(one.Data)),
-                    ]
-                : X509Certificate2.GetCertContentType(Bytes) is X509ContentType.Pkcs12 ? ReadPkcs12(password)
-                : [X509CertificateLoader.LoadCertificate(Bytes)];
+            X509Certificate2Collection found;
+            if (blocks is not null)
+            {
+                found =
+                [
+                    .. blocks
+                        .Where(static one => one.Label == "CERTIFICATE")
+                        .Select(static one => X509CertificateLoader.LoadCertificate(one.Data)),
+                ];
+            }
+            else if (X509Certificate2.GetCertContentType(Bytes) is X509ContentType.Pkcs12)
+            {
+                found = ReadPkcs12(password);
+            }
+            else
+            {
+                found = [X509CertificateLoader.LoadCertificate(Bytes)];
+            }
+
             return found.Count > 0 ? found : throw new InvalidDataException($"{Path} has no certificate.");
         }
         catch (CryptographicException failure)

@@ -101,11 +101,14 @@ internal sealed partial class OrleansPorts(PortHandshake handshake, TimeProvider
 
         using (secured)
         {
-            await (
-                secured?.Peer is { IsProbe: true }
-                    ? AwaitEndAsync(secured)
-                    : RunAsync(connection, next, secured, port is PortKind.Silo, connection.RemoteEndPoint)
-            );
+            if (secured?.Peer is { IsProbe: true })
+            {
+                await AwaitEndAsync(secured);
+            }
+            else
+            {
+                await RunAsync(connection, next, secured, port is PortKind.Silo, connection.RemoteEndPoint);
+            }
         }
     }
 

@@ -174,11 +174,13 @@ internal sealed partial class PortCloser(
     {
         var least = others.Select(static one => one.Peer.Best).Append(Keys.Best).Min();
         var policy = _state.Policy;
-        var secret =
-            !Array.TrueForAll(others, static one => one.Peer.HasSecret) ? SecretUse.Unknown
-            : policy is { Secret: SecretUse.Optional } or { Clients: Protection.Plain } ? SecretUse.Silos
-            : policy.Secret is SecretUse.Unknown ? SecretUse.All
-            : policy.Secret;
+        var secret = policy switch
+        {
+            _ when !Array.TrueForAll(others, static one => one.Peer.HasSecret) => SecretUse.Unknown,
+            { Secret: SecretUse.Optional } or { Clients: Protection.Plain } => SecretUse.Silos,
+            { Secret: SecretUse.Unknown } => SecretUse.All,
+            _ => policy.Secret,
+        };
         _state.Adopt(new(least, policy.Clients is Protection.Unknown ? least : policy.Clients, secret));
         return
             Array.Find(others, one => one.Peer.Best < Keys.Best || one.Peer.HasSecret != Keys.HasSecret).Name

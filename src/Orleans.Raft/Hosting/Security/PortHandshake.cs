@@ -149,10 +149,19 @@ internal sealed class PortHandshake(PortState state, TimeProvider time)
             AllowTlsResume = false,
             CertificateChainPolicy = new CertificateAuthorities("", []).Trust(),
             RemoteCertificateValidationCallback = (sender, peer, chain, errors) =>
-                peer?.Subject == $"CN={SecretProof.Host}" ? TakeSecret(connection)
-                : Keys.Best is Protection.Certificates
-                    ? Keys.Files.Rights.Accepting(onlySilos: true)(sender, peer, chain, errors)
-                : throw new CertificateException($"The other end requires certificates: set {TlsFiles.Section}."),
+            {
+                if (peer?.Subject == $"CN={SecretProof.Host}")
+                {
+                    return TakeSecret(connection);
+                }
+
+                if (Keys.Best is Protection.Certificates)
+                {
+                    return Keys.Files.Rights.Accepting(onlySilos: true)(sender, peer, chain, errors);
+                }
+
+                throw new CertificateException($"The other end requires certificates: set {TlsFiles.Section}.");
+            },
         };
         if (Keys.Best is Protection.Certificates)
         {
@@ -237,11 +246,19 @@ internal sealed class PortHandshake(PortState state, TimeProvider time)
 
         PortHello Admit(PortHello peer, bool hasClusterSecret)
         {
-            connection.WhyNoSilo =
-                !hasClusterSecret ? "it has only a client's secret"
-                : !state.Allows(isSilo: true, Protection.Secret)
-                    ? "it has no certificate, which this cluster's silos need"
-                : null;
+            if (!hasClusterSecret)
+            {
+                connection.WhyNoSilo = "it has only a client's secret";
+            }
+            else if (!state.Allows(isSilo: true, Protection.Secret))
+            {
+                connection.WhyNoSilo = "it has no certificate, which this cluster's silos need";
+            }
+            else
+            {
+                connection.WhyNoSilo = null;
+            }
+
             return port is PortKind.Silo && connection.WhyNoSilo is { } why
                 ? throw new AuthenticationException($"The other end acts as a silo, but {why}.")
                 : Answer(peer);

@@ -210,14 +210,15 @@ internal sealed partial class PortState(PortKeys keys, TimeProvider time, ILogge
     }
 
     // A silo from which certificates were removed can't require them, and still keeps strangers out with the secret.
-    private static PortPolicy Limit(PortPolicy policy, PortKeys keys) =>
-        new(
+    private static PortPolicy Limit(PortPolicy policy, PortKeys keys)
+    {
+        var secret = policy.Secret > SecretUse.All ? SecretUse.All : policy.Secret;
+        return new(
             policy.Silos > keys.Best ? keys.Best : policy.Silos,
             policy.Clients > keys.Best ? keys.Best : policy.Clients,
-            !keys.HasSecret ? SecretUse.Optional
-                : policy.Secret > SecretUse.All ? SecretUse.All
-                : policy.Secret
+            keys.HasSecret ? secret : SecretUse.Optional
         );
+    }
 
     private bool Allows(WeakConnection connection) =>
         Allows(connection.IsSilo, connection.Protection)
@@ -227,7 +228,14 @@ internal sealed partial class PortState(PortKeys keys, TimeProvider time, ILogge
     {
         lock (_gate)
         {
-            _ = isOpen ? _weak.Add(connection) : _weak.Remove(connection);
+            if (isOpen)
+            {
+                _weak.Add(connection);
+            }
+            else
+            {
+                _weak.Remove(connection);
+            }
             if (connection.ClientAddress is { } address)
             {
                 _weakClients[address] = time.GetUtcNow();

@@ -47,14 +47,27 @@ internal sealed partial class CallRejections(IServiceProvider services) : IGroup
             );
 
     /// <summary>Takes the failure of a call that this silo made, and returns its cause in one line.</summary>
-    public string OnFailed(Exception failure) =>
+    public string OnFailed(Exception failure)
+    {
         // Orleans' texts for these are addresses and internals, and the cause is the same.
-        failure is SiloUnavailableException or OrleansMessageRejectionException or ConnectionFailedException
-            ? "it is down, restarting or out of reach"
-        : !IsRejection(failure) ? Shorten(failure.Message)
+        if (failure is SiloUnavailableException or OrleansMessageRejectionException or ConnectionFailedException)
+        {
+            return "it is down, restarting or out of reach";
+        }
+
+        if (!IsRejection(failure))
+        {
+            return Shorten(failure.Message);
+        }
+
         // The called silo has described the rejection already.
-        : failure is RaftException ? Record(failure.Message, null).Text
-        : Record($"a grain call filter rejects Raft's calls ({Describe(failure)}). {Remedy}", failure).Text;
+        if (failure is RaftException)
+        {
+            return Record(failure.Message, null).Text;
+        }
+
+        return Record($"a grain call filter rejects Raft's calls ({Describe(failure)}). {Remedy}", failure).Text;
+    }
 
     /// <summary>Takes what this silo's filters threw for an arriving call, and returns the description.</summary>
     public string OnRejectedHere(Exception failure, bool isBatch)

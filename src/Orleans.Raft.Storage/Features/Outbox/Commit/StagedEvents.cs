@@ -197,7 +197,10 @@ internal sealed class StagedEvents : IStagedAttachments
 
             // No write succeeds while the state is stale, so only the first read can be skipped for one.
             await read();
-            await (IsStale ? read() : Task.CompletedTask);
+            if (IsStale)
+            {
+                await read();
+            }
         }
         catch (Exception)
         {
@@ -355,7 +358,10 @@ internal sealed class StagedEvents : IStagedAttachments
     private async Task ReadAsync(IOutboxState state)
     {
         await _failed.WaitAsync();
-        await (IsStale ? state.Storage.ReadStateAsync() : Task.CompletedTask);
+        if (IsStale)
+        {
+            await state.Storage.ReadStateAsync();
+        }
     }
 
     private void RequireFresh(OutboxCall? call, bool isCommit)

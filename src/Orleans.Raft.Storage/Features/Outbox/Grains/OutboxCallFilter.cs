@@ -33,13 +33,14 @@ internal sealed class OutboxCallFilter : IIncomingGrainCallFilter
         {
             for (var reads = 0; outboxes.FirstOrDefault(CanRefresh) is { } stale; reads++)
             {
-                await (
-                    reads < MaxReads
-                        ? stale.RefreshAsync(stale.FindState()!)
-                        : throw new RaftUnavailableException(
-                            $"The call has not begun, because writes of the state '{stale.StateName}' keep failing. Try again."
-                        )
-                );
+                if (reads >= MaxReads)
+                {
+                    throw new RaftUnavailableException(
+                        $"The call has not begun, because writes of the state '{stale.StateName}' keep failing. Try again."
+                    );
+                }
+
+                await stale.RefreshAsync(stale.FindState()!);
             }
 
             await invoke();

@@ -20,7 +20,10 @@ internal sealed class OutboxStates(IAttributeToFactoryMapper<PersistentStateAttr
     /// <summary>Refuses an outbox whose state <see cref="Find"/> can't reach on this release of Orleans.</summary>
     public static void RequireReachable(Type grainClass, string stateName)
     {
-        _ = stateName == OwnState ? OwnStateField.Of(grainClass) : null;
+        if (stateName == OwnState)
+        {
+            _ = OwnStateField.Of(grainClass);
+        }
     }
 
     /// <summary>A state that the activation has loaded; null if it is no constructor's argument and not the grain's own.</summary>

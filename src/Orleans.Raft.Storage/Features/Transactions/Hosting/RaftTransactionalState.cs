@@ -54,7 +54,15 @@ internal sealed class RaftTransactionalState<T>(IServiceProvider services, Func<
     /// <inheritdoc/>
     public async Task CommitAsync(StagedEvent[] events, bool isClear)
     {
-        await (isClear ? ClearAsync() : PerformUpdate(static _ => true));
+        if (isClear)
+        {
+            await ClearAsync();
+        }
+        else
+        {
+            await PerformUpdate(static _ => true);
+        }
+
         Array.ForEach(events, Add);
     }
 

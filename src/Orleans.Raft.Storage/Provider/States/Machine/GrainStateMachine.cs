@@ -67,9 +67,8 @@ internal sealed class GrainStateMachine(StateHandler states, Dictionary<byte, IM
             return false;
         }
 
-        return GrainCommand.ConditionOf(WriteIn(command)) is var (_, expectation, part)
-            && expectation.Holds(stored)
-            && (part?.Fits(stored) ?? stored is not { BaseBytes: > 0 });
+        var (_, expectation, part) = GrainCommand.ConditionOf(WriteIn(command));
+        return expectation.Holds(stored) && (part?.Fits(stored) ?? stored is not { BaseBytes: > 0 });
     }
 
     /// <inheritdoc/>
