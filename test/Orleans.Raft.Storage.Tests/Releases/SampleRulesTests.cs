@@ -234,7 +234,9 @@ public sealed class SampleRulesTests
             "raft",
             new(Binary.Serializer, false, null),
             null!,
-            services,
+            new(services.GetRequiredService<Serializer>(), services),
+            new(services),
+            TimeProvider.System,
             NullLogger.Instance
         );
         var release = new Release("raft", new RaftGrainStorageOptions(), serializers, services);

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.EventSourcing;
 using Orleans.EventSourcing.Common;
 using Orleans.Metadata;
@@ -11,7 +10,11 @@ namespace Orleans.Raft.Storage.EventSourcing;
 /// <summary>
 /// Gives an <see cref="EventLog{TView, TEvent}"/> to each event-sourced grain whose storage is a Raft provider.
 /// </summary>
-internal sealed class EventLogs(IServiceProvider services) : IConfigureGrainContextProvider
+internal sealed class EventLogs(
+    Deferred<GrainClassMap> classes,
+    PerProvider<GroupRouter> routers,
+    IServiceProvider services
+) : IConfigureGrainContextProvider
 {
     /// <inheritdoc/>
     public bool TryGetConfigurator(
@@ -20,7 +23,7 @@ internal sealed class EventLogs(IServiceProvider services) : IConfigureGrainCont
         [NotNullWhen(true)] out IConfigureGrainContext? configurator
     )
     {
-        services.GetRequiredService<GrainClassMap>().TryGetGrainClass(grainType, out var grain);
+        classes.Value.TryGetGrainClass(grainType, out var grain);
         configurator = null;
         if (
             grain is not { ContainsGenericParameters: false }
@@ -32,10 +35,7 @@ internal sealed class EventLogs(IServiceProvider services) : IConfigureGrainCont
         }
 
         var provider = DeclaredStates.ProviderOfView(grain);
-        if (
-            services.GetKeyedService<GroupRouter>(provider) is null
-            || EventLogInternals.FindDifferences(services).Any()
-        )
+        if (routers.Find(provider) is null || EventLogInternals.FindDifferences(services).Any())
         {
             return false;
         }

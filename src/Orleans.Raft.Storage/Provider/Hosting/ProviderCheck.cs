@@ -20,10 +20,19 @@ namespace Orleans.Raft.Storage.Provider;
 /// later registration has replaced stops the start, because its grains would store their states where no backup of Raft
 /// has them.
 /// </remarks>
-internal sealed partial class ProviderCheck(string name, IServiceProvider services)
-    : ILifecycleParticipant<ISiloLifecycle>
+internal sealed partial class ProviderCheck(
+    string name,
+    RaftGrainStorageOptions options,
+    IOptions<RaftOptions> raft,
+    IOptions<GrainTypeOptions> grains,
+    PerProvider<IGrainStorage> storages,
+    PerProvider<Release> releases,
+    Deferred<IActivatorProvider> activators,
+    Func<Type, Type?> eventSourcedClassOf,
+    ILogger logger
+) : ILifecycleParticipant<ISiloLifecycle>
 {
-    private readonly ILogger _logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
+    private readonly ILogger _logger = logger;
 
     /// <summary>
     /// Whether the provider was created. A storage that wraps it creates it, and one that replaces it does not.
@@ -32,10 +41,18 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
 
     public static void Add(IServiceCollection services, string name)
     {
-        services.AddKeyedSingleton(name, (provider, _) => new ProviderCheck(name, provider));
-        services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(provider =>
-            provider.GetRequiredKeyedService<ProviderCheck>(name)
-        );
+        services.AddPart(name, static parts => new ProviderCheck(
+            parts.Name,
+            parts.Options,
+            parts.Shared<IOptions<RaftOptions>>(),
+            parts.Shared<IOptions<GrainTypeOptions>>(),
+            parts.Shared<PerProvider<IGrainStorage>>(),
+            parts.Shared<PerProvider<Release>>(),
+            parts.Shared<Deferred<IActivatorProvider>>(),
+            grain => DeclaredStates.EventSourcedClassOf(grain, parts.Silo),
+            parts.Shared<ILogger<RaftGrainStorage>>()
+        ));
+        services.AddWork(name, static parts => parts.Own<ProviderCheck>());
     }
 
     /// <inheritdoc/>
@@ -47,7 +64,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         string? replaced;
         try
         {
-            var storage = services.GetKeyedService<IGrainStorage>(name);
+            var storage = storages.Find(name);
             replaced = IsCreated ? null : Replaced(storage);
             if (replaced is null)
             {
@@ -63,10 +80,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         }
 
         // AddRaftStreams adds its storage unasked, so a later one is meant. Tests replace providers too.
-        if (
-            name is not ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME
-            && !services.GetRequiredService<IOptions<RaftOptions>>().Value.InMemory
-        )
+        if (name is not ProviderConstants.DEFAULT_PUBSUB_PROVIDER_NAME && !raft.Value.InMemory)
         {
             throw new OrleansConfigurationException(replaced);
         }
@@ -83,9 +97,8 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
 
     private void CheckClasses()
     {
-        var options = services.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name);
         var classes =
-            from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
+            from grain in grains.Value.Classes
             where !grain.IsAbstract
             from type in ClassesOf(grain)
             where !type.ContainsGenericParameters
@@ -96,7 +109,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         )!;
         foreach (var (grain, type) in classes.DistinctBy(static one => one.Type))
         {
-            check.MakeGenericMethod(type).Invoke(this, [grain, options]);
+            check.MakeGenericMethod(type).Invoke(this, [grain]);
         }
     }
 
@@ -107,7 +120,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
         var provider = grain.GetCustomAttribute<StorageProviderAttribute>()?.ProviderName;
         return
             (provider ?? ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME) == name
-            && DeclaredStates.EventSourcedClassOf(grain, services) is { GenericTypeArguments: [var stored] }
+            && eventSourcedClassOf(grain) is { GenericTypeArguments: [var stored] }
             ? shown.Concat(
                 stored.IsAbstract
                     ? stored.Assembly.GetTypes().Where(one => !one.IsAbstract && one.IsAssignableTo(stored))
@@ -116,9 +129,9 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
             : shown;
     }
 
-    private void CheckClass<T>(Type grain, RaftGrainStorageOptions options)
+    private void CheckClass<T>(Type grain)
     {
-        var release = services.GetRequiredKeyedService<Release>(name);
+        var release = releases.Get(name);
         var writer = release.Serializers.LikelyWriter.For<T>();
         if (options.Move is not null)
         {
@@ -130,9 +143,7 @@ internal sealed partial class ProviderCheck(string name, IServiceProvider servic
 
         try
         {
-            writer.Deserialize<T>(
-                writer.Serialize(services.GetRequiredService<IActivatorProvider>().GetActivator<T>().Create())
-            );
+            writer.Deserialize<T>(writer.Serialize(activators.Value.GetActivator<T>().Create()));
         }
         catch (Exception exception)
         {

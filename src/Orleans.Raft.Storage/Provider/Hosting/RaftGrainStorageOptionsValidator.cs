@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Raft.Storage.Feed;
 using Orleans.Raft.Storage.Indexes;
@@ -13,6 +12,9 @@ namespace Orleans.Raft.Storage.Provider;
 internal sealed partial class RaftGrainStorageOptionsValidator(
     RaftGrainStorageOptions options,
     string name,
+    RaftOptions raft,
+    SiloMessagingOptions messaging,
+    ILogger logger,
     IServiceProvider services
 ) : IConfigurationValidator
 {
@@ -21,11 +23,7 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
     /// <summary>Bytes that a command may need beside the state: its key, and what the layers put around it.</summary>
     private const int EnvelopeBytes = 256 * 1024;
 
-    private readonly RaftOptions _raft = services.GetRequiredService<IOptions<RaftOptions>>().Value;
-    private readonly SiloMessagingOptions _messaging = services
-        .GetRequiredService<IOptions<SiloMessagingOptions>>()
-        .Value;
-    private readonly ILogger _logger = services.GetRequiredService<ILogger<RaftGrainStorage>>();
+    private readonly ILogger _logger = logger;
 
     /// <summary>The size of the largest write. Groups are created before the options are validated.</summary>
     public static int MaxCommandBytes(RaftGrainStorageOptions options) =>
@@ -47,9 +45,9 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
         Check(nameof(options.ReplicationFactor), options.ReplicationFactor, 1, 9);
         Check(nameof(options.MaxStateSize), options.MaxStateSize, 1, States.PackedBlock.MaxBytes);
         Check(nameof(options.MaxBackedStateSize), options.MaxBackedStateSize ?? 0, 0, int.MaxValue);
-        Fits(_raft.WindowFor(MaxCommandBytes(options)), $"{nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)}");
+        Fits(raft.WindowFor(MaxCommandBytes(options)), $"{nameof(RaftOptions)}.{nameof(RaftOptions.LaneWindowBytes)}");
         Fits(
-            _messaging.MaxMessageBodySize,
+            messaging.MaxMessageBodySize,
             $"{nameof(SiloMessagingOptions)}.{nameof(SiloMessagingOptions.MaxMessageBodySize)}"
         );
         ValidateTime();
@@ -202,10 +200,10 @@ internal sealed partial class RaftGrainStorageOptionsValidator(
             );
         }
 
-        var effective = options.RequestTimeout ?? _raft.RequestTimeout;
-        if (effective >= _messaging.ResponseTimeout)
+        var effective = options.RequestTimeout ?? raft.RequestTimeout;
+        if (effective >= messaging.ResponseTimeout)
         {
-            LogLongBudget(name, effective, _messaging.ResponseTimeout);
+            LogLongBudget(name, effective, messaging.ResponseTimeout);
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Providers;
@@ -69,11 +70,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
         // Runs before the groups' validator, whose errors would name options that the user has not set.
         services.Insert(
             0,
-            ServiceDescriptor.Transient<IConfigurationValidator>(provider => new RaftGrainStorageOptionsValidator(
-                provider.GetRequiredService<IOptionsMonitor<RaftGrainStorageOptions>>().Get(name),
-                name,
-                provider
-            ))
+            ServiceDescriptor.Transient<IConfigurationValidator>(provider => CreateValidator(new(provider, name)))
         );
         services.TryAddEnumerable(
             ServiceDescriptor.Transient<
@@ -165,6 +162,16 @@ public static class RaftGrainStorageServiceCollectionExtensions
             };
         });
     }
+
+    private static RaftGrainStorageOptionsValidator CreateValidator(ProviderParts parts) =>
+        new(
+            parts.Options,
+            parts.Name,
+            parts.Shared<IOptions<RaftOptions>>().Value,
+            parts.Shared<IOptions<SiloMessagingOptions>>().Value,
+            parts.Shared<ILogger<RaftGrainStorage>>(),
+            parts.Silo
+        );
 
     private sealed record Added(string Name);
 }

@@ -21,6 +21,7 @@ internal static class StateRegistration
     {
         services.TryAddSingleton<HotStateTracker>();
         services.TryAddSingleton(static _ => BaseCache.ForMemory(Platform.Current.MemoryBytes));
+        services.TryAddSingleton<SiloSerializers>();
         services.AddPart(name, CreateRouter);
         services.AddPart(name, CreateSerializers);
         services.AddPart<ISerializersById>(name, static parts => parts.Serializers);
@@ -59,17 +60,28 @@ internal static class StateRegistration
             options.SiloSerializer,
             options.Conversions
         );
-        return new(parts.Name, configured, parts.Router, parts.Silo, parts.Shared<ILogger<RaftGrainStorage>>());
+        return new(
+            parts.Name,
+            configured,
+            parts.Router,
+            parts.Shared<SiloSerializers>(),
+            parts.Shared<StateWrappers>(),
+            parts.Time,
+            parts.Shared<ILogger<RaftGrainStorage>>()
+        );
     }
 
-    private static StateAccess CreateAccess(ProviderParts parts) =>
-        new(
+    private static StateAccess CreateAccess(ProviderParts parts)
+    {
+        var active = parts.Shared<ActiveGrains>();
+        return new(
             parts.Name,
             parts.Router,
             parts.Serializers,
             parts.Shared<ITransactionSettler>(),
             parts.Own<IGrainStorage>,
-            ActiveGrains.Of(parts.Silo),
+            active.IsInCluster ? active : null,
             parts.Time
         );
+    }
 }

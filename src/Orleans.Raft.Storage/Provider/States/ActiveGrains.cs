@@ -20,8 +20,13 @@ internal readonly record struct Deactivation(bool WasActive, string[] Unreached)
 /// activates none of them, and passes no call filter of the application. An activation that has been told takes no
 /// further calls, so there is no need to wait until it has ended.
 /// </remarks>
-internal sealed partial class ActiveGrains(IServiceProvider services, ILogger<ActiveGrains> logger)
-    : ILifecycleParticipant<ISiloLifecycle>
+internal sealed partial class ActiveGrains(
+    Deferred<IFeatureHost> host,
+    Deferred<IRaftGroupFactory> groups,
+    Deferred<LocalActivations> activations,
+    IServiceProviderIsService registered,
+    ILogger<ActiveGrains> logger
+) : ILifecycleParticipant<ISiloLifecycle>
 {
     private const int RequestGrains = 512;
 
@@ -33,7 +38,10 @@ internal sealed partial class ActiveGrains(IServiceProvider services, ILogger<Ac
         "Its stored state was replaced or cleared."
     );
 
-    private IFeatureHost Host => field ??= services.GetRequiredService<IFeatureHost>();
+    /// <summary>False outside a silo of a cluster, where no grain can be deactivated.</summary>
+    public bool IsInCluster => registered.IsService(typeof(Silo)) && IFamilyCatalog.Of(groups.Value).IsOfCluster;
+
+    private IFeatureHost Host => host.Value;
 
     /// <summary>Adds it to a silo, once.</summary>
     public static void AddTo(IServiceCollection services)
@@ -48,19 +56,16 @@ internal sealed partial class ActiveGrains(IServiceProvider services, ILogger<Ac
         }
     }
 
-    /// <summary>Null outside a silo of a cluster.</summary>
-    public static ActiveGrains? Of(IServiceProvider services) =>
-        services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(Silo))
-        && IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
-            ? services.GetRequiredService<ActiveGrains>()
-            : null;
-
     /// <inheritdoc/>
-    public void Participate(ISiloLifecycle observer) =>
-        Of(services)
-            ?.Host.Peers.Answer(PeerRequest.QuestionOneofCase.Deactivation, request =>
+    public void Participate(ISiloLifecycle observer)
+    {
+        if (IsInCluster)
+        {
+            Host.Peers.Answer(PeerRequest.QuestionOneofCase.Deactivation, request =>
                 Task.FromResult(new PeerAnswer { WasActive = Deactivate(request.Deactivation) })
             );
+        }
+    }
 
     /// <summary>Returns when the next call of each grain reads its states again, or a silo has not answered.</summary>
     public async Task<Deactivation> DeactivateAsync(IEnumerable<GrainId> grains, CancellationToken cancellationToken)
@@ -111,12 +116,11 @@ internal sealed partial class ActiveGrains(IServiceProvider services, ILogger<Ac
 
     private bool Deactivate(DeactivationRequest request)
     {
-        var activations = services.GetRequiredService<LocalActivations>();
         var wasActive = false;
         foreach (var (type, key) in request.GrainTypes.Zip(request.GrainKeys))
         {
             var grain = new GrainId(new GrainType(type.ToByteArray()), new IdSpan(key.ToByteArray()));
-            if (activations.Find(grain) is { } activation)
+            if (activations.Value.Find(grain) is { } activation)
             {
                 activation.Deactivate(Reason);
                 wasActive = true;

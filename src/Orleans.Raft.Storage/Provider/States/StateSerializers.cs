@@ -1,13 +1,11 @@
 using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Records;
 using Orleans.Serialization;
 using Orleans.Serialization.Buffers;
 using Orleans.Serialization.Codecs;
-using Orleans.Serialization.Session;
 using Orleans.Serialization.WireProtocol;
 using Orleans.Storage;
 
@@ -21,7 +19,7 @@ namespace Orleans.Raft.Storage.States;
 internal sealed partial class StateSerializers : IRecordSerializers, ISerializersById
 {
     private readonly string _provider;
-    private readonly IServiceProvider _services;
+    private readonly SiloSerializers _available;
     private readonly ILogger _logger;
     private readonly FamilyMetadata _metadata;
     private readonly StateWrappers _wrappers;
@@ -38,25 +36,26 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
         string provider,
         ConfiguredSerializers configured,
         GroupRouter router,
-        IServiceProvider services,
+        SiloSerializers available,
+        StateWrappers wrappers,
+        TimeProvider time,
         ILogger logger
     )
     {
         _provider = provider;
-        _services = services;
+        _available = available;
         _logger = logger;
         _metadata = new FamilyMetadata(router);
-        _wrappers = new StateWrappers(services);
+        _wrappers = wrappers;
         Conversions = new(configured.Conversions ?? []);
         _own = new StateSerializer(configured.Own)
         {
             Conversions = Conversions,
-            Binary = configured.IsDefault ? services.GetRequiredService<Serializer>() : null,
+            Binary = configured.IsDefault ? available.Binary : null,
         };
         _silo = configured.Silo is { } silo ? new StateSerializer(silo) { Conversions = Conversions } : null;
         _writer = _silo is null ? _own : null;
         _registered = new Lazy<StateSerializer[]>(FindRegistered);
-        var time = SiloTime.Of(services);
         Gate = new(
             "This silo has not yet compared its state classes with those that wrote the states of "
                 + $"'{provider}', so nothing was read.",
@@ -146,7 +145,7 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
 
         try
         {
-            using var session = _services.GetRequiredService<SerializerSessionPool>().GetSession();
+            using var session = _available.Binary.SessionPool.GetSession();
             var reader = Reader.Create(payload, session);
             var field = reader.ReadFieldHeader();
             reader.ConsumeUnknownField(field);
@@ -292,14 +291,11 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
     private StateSerializer[] FindRegistered()
     {
         StateSerializer[] first = _silo is null ? [_own] : [_own, _silo];
+        var others = _available
+            .FindAll()
+            .Select(serializer => new StateSerializer(serializer) { Conversions = Conversions });
         var all = first
-            .Concat(
-                _services
-                    .GetServices<IGrainStorageSerializer>()
-                    .Concat(_services.GetKeyedServices<IGrainStorageSerializer>(KeyedService.AnyKey))
-                    .Append(new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>()))
-                    .Select(serializer => new StateSerializer(serializer) { Conversions = Conversions })
-            )
+            .Concat(others)
             .DistinctBy(serializer => (serializer.SerializerId, SerializerId.NameOf(serializer.Serializer)))
             .ToArray();
         return all.GroupBy(serializer => serializer.SerializerId).FirstOrDefault(same => same.Count() > 1) is { } twins

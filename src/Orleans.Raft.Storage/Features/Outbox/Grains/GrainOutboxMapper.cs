@@ -11,8 +11,11 @@ using Orleans.Storage;
 namespace Orleans.Raft.Storage.Outbox;
 
 /// <summary>Creates the argument for a parameter with <see cref="RaftOutboxAttribute"/>.</summary>
-internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<GrainOutboxMapper> logger)
-    : IAttributeToFactoryMapper<RaftOutboxAttribute>
+internal sealed partial class GrainOutboxMapper(
+    OutboxCallFilter calls,
+    Deferred<Serializer> serializer,
+    ILogger<GrainOutboxMapper> logger
+) : IAttributeToFactoryMapper<RaftOutboxAttribute>
 {
     private readonly ConcurrentDictionary<GrainType, bool> _warned = new();
 
@@ -43,12 +46,7 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
                 var grain = parameter.Member.DeclaringType!;
                 return DeclaredStates.StoredClassOf(grain, metadata.StateName, provider, services) is null
                     ? throw ProviderOutbox.Unsupported(kind, context.GrainId.Type, metadata.StateName)
-                    : new HeldOutbox(
-                        context,
-                        ProviderOf(context, metadata),
-                        metadata.StateName,
-                        services.GetRequiredService<Serializer>()
-                    );
+                    : new HeldOutbox(context, ProviderOf(context, metadata), metadata.StateName, serializer.Value);
             }
 
             OutboxStates.RequireReachable(parameter.Member.DeclaringType!, metadata.StateName);
@@ -83,13 +81,12 @@ internal sealed partial class GrainOutboxMapper(OutboxCallFilter calls, ILogger<
 
     private GrainOutbox Create(IGrainContext context, RaftOutboxAttribute names, bool interleaves)
     {
-        var services = context.ActivationServices;
         var provider = ProviderOf(context, names);
         var staged = provider.Attach(context, names.StateName);
         var state = default(IOutboxState);
         staged.Interleaves = interleaves;
         staged.FindState = () => state ??= OutboxStates.Find(context, provider.Name, names.StateName);
-        var outbox = new GrainOutbox(provider, staged, services.GetRequiredService<Serializer>(), Warn);
+        var outbox = new GrainOutbox(provider, staged, serializer.Value, Warn);
         context.ObservableLifecycle.AddMigrationParticipant(outbox);
         return outbox;
 

@@ -1,5 +1,4 @@
 using System.Reflection;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using Orleans.Raft.Storage.States;
 
@@ -12,7 +11,8 @@ namespace Orleans.Raft.Storage.Transactions;
 /// that joins a transaction can hold locks while it is queued, so a class without such a method needs nothing. Making
 /// the class reentrant unasked would break code that relies on its turns.
 /// </remarks>
-internal sealed class ReentrancyCheck(IServiceProvider services) : IConfigurationValidator
+internal sealed class ReentrancyCheck(PerProvider<GroupRouter> routers, IServiceProvider services)
+    : IConfigurationValidator
 {
     /// <inheritdoc/>
     public void ValidateConfiguration()
@@ -51,9 +51,7 @@ internal sealed class ReentrancyCheck(IServiceProvider services) : IConfiguratio
             .StatesOf(grain)
             .Any(state =>
                 state is { IsTransactional: true, Provider: { } provider }
-                && services
-                    .GetRequiredService<IServiceProviderIsKeyedService>()
-                    .IsKeyedService(typeof(GroupRouter), provider)
+                && routers.Has(provider)
                 && UnsettledIndex.IsSwept(provider, services)
             );
 }

@@ -22,10 +22,11 @@ namespace Orleans.Raft.Storage.Transactions;
 /// </para>
 /// </remarks>
 /// <param name="services">The silo's services.</param>
-internal sealed class ShortcutAgent(IServiceProvider services) : IServiceProvider, ITransactionAgent
+/// <param name="contexts">Gives the activation that is running.</param>
+internal sealed class ShortcutAgent(IServiceProvider services, IGrainContextAccessor contexts)
+    : IServiceProvider,
+        ITransactionAgent
 {
-    private readonly IGrainContextAccessor _contexts = services.GetRequiredService<IGrainContextAccessor>();
-
     private ITransactionAgent Registered =>
         field ??= services.GetService<ITransactionAgent>() ?? throw new OrleansTransactionsDisabledException();
 
@@ -85,7 +86,7 @@ internal sealed class ShortcutAgent(IServiceProvider services) : IServiceProvide
         }
 
         var (id, accesses) = info.Participants.First();
-        var activation = _contexts.GrainContext;
+        var activation = contexts.GrainContext;
         if (accesses.Writes > 0 || activation is null || activation.GrainId != id.Reference.GrainId)
         {
             return false;

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Transactions;
 using Orleans.Transactions.Abstractions;
 
@@ -8,23 +7,29 @@ namespace Orleans.Raft.Storage.Transactions;
 /// Receives the messages of transactions for one activation. It passes on to Orleans those for the states that are in
 /// other storages.
 /// </summary>
-internal sealed class TransactionEndpoint(Dictionary<string, IParticipant> participants, IGrainContextAccessor contexts)
-    : ITransactionalResourceExtension,
-        ITransactionManagerExtension,
-        ISettlingExtension
+internal sealed class TransactionEndpoint(
+    Dictionary<string, IParticipant> participants,
+    IGrainContextAccessor contexts,
+    RecentRefusals refusals
+) : ITransactionalResourceExtension, ITransactionManagerExtension, ISettlingExtension
 {
     private TransactionalResourceExtension Resources => field ??= new(contexts);
 
     private TransactionManagerExtension Managers => field ??= new(contexts);
 
     /// <summary>Makes a participant receive the messages for its state.</summary>
-    public static void Add(IGrainContextAccessor contexts, string stateName, IParticipant participant)
+    public static void Add(
+        IGrainContextAccessor contexts,
+        RecentRefusals refusals,
+        string stateName,
+        IParticipant participant
+    )
     {
         var activation = contexts.GrainContext;
         if (activation.GetComponent<Dictionary<string, IParticipant>>() is not { } all)
         {
             activation.SetComponent(all = []);
-            var endpoint = new TransactionEndpoint(all, contexts);
+            var endpoint = new TransactionEndpoint(all, contexts, refusals);
             activation.SetComponent<ISettlingExtension>(endpoint);
             activation.SetComponent<ITransactionalResourceExtension>(endpoint);
             activation.SetComponent<ITransactionManagerExtension>(endpoint);
@@ -44,9 +49,7 @@ internal sealed class TransactionEndpoint(Dictionary<string, IParticipant> parti
 
     /// <inheritdoc/>
     public Task<Exception?> FindRefusalAsync(string transactionId) =>
-        Task.FromResult<Exception?>(
-            contexts.GrainContext.ActivationServices.GetRequiredService<RecentRefusals>().Find(transactionId)
-        );
+        Task.FromResult<Exception?>(refusals.Find(transactionId));
 
     /// <inheritdoc/>
     public Task EndWaitAsync(string stateName, Guid id, Guid holder)

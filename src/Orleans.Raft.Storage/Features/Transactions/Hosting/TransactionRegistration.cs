@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Providers;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Indexes;
@@ -38,6 +39,7 @@ internal static class TransactionRegistration
             >()
         );
         services.AddSingleton(static silo => new RecentRefusals(silo.GetSummarizedLog<RecentRefusals>()));
+        services.AddSingleton(CreateParticipantFactory);
         services.AddSingleton<ShortcutAgent>();
         services.AddSummarizedLog<RecentRefusals>(["GrainType"]);
         services.AddSummarizedLog<GrainPeers>(["GrainType"]);
@@ -55,6 +57,19 @@ internal static class TransactionRegistration
             services.AddTransient<ITransactionalStateFactory, TransactionalStates>();
         }
     }
+
+    private static ParticipantFactory CreateParticipantFactory(IServiceProvider silo) =>
+        new(
+            silo.GetRequiredService<IGrainContextAccessor>(),
+            silo.GetRequiredService<PerProvider<GroupRouter>>(),
+            silo.GetRequiredService<PerProvider<LocalIndexes>>(),
+            silo.GetRequiredService<IGrainFactory>(),
+            silo.GetRequiredService<IOptions<TransactionalStateOptions>>().Value,
+            SiloTime.Of(silo),
+            silo.GetRequiredService<IClock>(),
+            silo.GetRequiredService<RecentRefusals>(),
+            silo.GetSummarizedLog<GrainPeers>()
+        );
 
     private static TransactionSweeper CreateSweeper(IServiceProvider silo)
     {
