@@ -7,18 +7,23 @@ namespace Orleans.Raft.Journaling.Tests;
 public sealed class KilledClusterTests
 {
     [Fact]
-    public async Task Durable_collections_and_jobs_survive_the_kill_of_all_silos()
+    public async Task Durable_collections_jobs_and_reminders_survive_the_kill_of_all_silos()
     {
         await using var rig = new SiloRig { Program = typeof(Program).Assembly.Location };
         rig.Settings.Remove("Orleans:GrainStorage:raft:ProviderType");
         rig.Settings["Orleans:Journaling:Default:ProviderType"] = "Raft";
         rig.Settings["Orleans:Journaling:Default:Groups"] = "3";
+        rig.Settings["Orleans:Reminders:ProviderType"] = "Raft";
+        rig.Settings["Orleans:Reminders:Groups"] = "1";
+        rig.Settings["Reminders:MinimumReminderPeriod"] = "00:00:01";
         rig.Launch(1, 2, 3);
         var acknowledged = 0;
         for (; acknowledged < 40; acknowledged++)
         {
             await UntilAsync(rig[1 + (acknowledged % 3)], $"add numbers {acknowledged}", "done");
         }
+
+        await UntilAsync(rig[1], "remind alarm", "done");
 
         // Both jobs are in one journal, which the first silo owns. The kill comes before their time.
         var due = TimeProvider.System.GetUtcNow().AddSeconds(15).UtcTicks;
@@ -36,6 +41,7 @@ public sealed class KilledClusterTests
         await UntilAsync(rig[3], "add numbers 40", "done");
         await UntilAsync(rig[3], "show numbers", Numbers(41));
         await UntilAsync(rig[1], "show jobs", "2;2;2");
+        await UntilAsync(rig[2], "reminded alarm", "True");
     }
 
     private static string Numbers(int count) =>

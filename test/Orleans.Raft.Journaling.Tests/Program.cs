@@ -31,6 +31,7 @@ internal static class Program
         }
 
         builder.Services.Configure<ClusterMembershipOptions>(builder.Configuration.GetSection("Membership"));
+        builder.Services.Configure<ReminderOptions>(builder.Configuration.GetSection("Reminders"));
         using var host = builder.Build();
         await host.StartAsync();
         while (await Console.In.ReadLineAsync() is { } line)
@@ -48,7 +49,9 @@ internal static class Program
 
     private static async Task<string> AnswerAsync(IServiceProvider services, string[] words)
     {
-        var ledger = services.GetRequiredService<IGrainFactory>().GetGrain<ILedgerGrain>(words[1]);
+        var grains = services.GetRequiredService<IGrainFactory>();
+        var ledger = grains.GetGrain<ILedgerGrain>(words[1]);
+        var alarm = grains.GetGrain<IAlarmGrain>(words[1]);
         var jobs = services.GetRequiredService<ILocalDurableJobManager>();
         switch (words[0])
         {
@@ -66,6 +69,11 @@ internal static class Program
                     CancellationToken.None
                 );
                 return $"{job.Id} {job.ShardId}";
+            case "remind":
+                await alarm.SetAsync();
+                return "done";
+            case "reminded":
+                return $"{await alarm.HasTickedAsync()}";
             case "enroll" or "erase":
                 return await People.AnswerAsync(services, words);
             case "cancel":
@@ -120,6 +128,30 @@ public sealed class LedgerGrain(
 
     public Task ExecuteJobAsync(IJobRunContext context, CancellationToken attemptCancellationToken) =>
         AddAsync(int.Parse(context.Job.Name));
+}
+
+public interface IAlarmGrain : IGrainWithStringKey
+{
+    /// <summary>Registers a reminder that ticks each second.</summary>
+    Task SetAsync();
+
+    /// <summary>Whether this activation has had a tick.</summary>
+    Task<bool> HasTickedAsync();
+}
+
+public sealed class AlarmGrain : Grain, IAlarmGrain, IRemindable
+{
+    private bool _hasTicked;
+
+    public Task SetAsync() => this.RegisterOrUpdateReminder("alarm", TimeSpan.Zero, TimeSpan.FromSeconds(1));
+
+    public Task<bool> HasTickedAsync() => Task.FromResult(_hasTicked);
+
+    public Task ReceiveReminder(string reminderName, TickStatus status)
+    {
+        _hasTicked = true;
+        return Task.CompletedTask;
+    }
 }
 
 [JsonSerializable(typeof(int))]
