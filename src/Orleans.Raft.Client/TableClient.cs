@@ -153,7 +153,11 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             }
 
             Failure = isSilence && _cause.Length > 0 ? $"{failure}; before that, {_cause}" : failure;
-            await (onRetry?.Invoke(answer) ?? Task.CompletedTask).ConfigureAwait(false);
+            if (onRetry is not null)
+            {
+                await onRetry(answer).ConfigureAwait(false);
+            }
+
             await Task.Delay(Pauses.After(pauses++), time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (cancellationToken.IsCancellationRequested)

@@ -115,7 +115,11 @@ internal sealed class GroupRestore(
                 restored.Add(await WriteAsync(part, family, records, ApproveAsync, cancellationToken));
             }
 
-            await (erasures?.BeforeOpeningAsync(cancellationToken) ?? Task.CompletedTask);
+            if (erasures is not null)
+            {
+                await erasures.BeforeOpeningAsync(cancellationToken);
+            }
+
             await OpenAsync(silo, peers, begun, groups, cancellationToken);
             parts.ForEach(static one => one.Family.OnRestored());
             backup = backup with { Parts = restored };

@@ -92,7 +92,11 @@ internal sealed class RestoreRun(
             await Task.WhenAll(metadata.Select(static store => store()));
             await DeactivateGrainsAsync(cancellationToken);
             var restored = await WriteAsync(chain, backup, cancellationToken);
-            await (_erasures?.BeforeOpeningAsync(cancellationToken) ?? Task.CompletedTask);
+            if (_erasures is not null)
+            {
+                await _erasures.BeforeOpeningAsync(cancellationToken);
+            }
+
             await DeactivateGrainsAsync(cancellationToken);
             emptied = Array.FindAll(emptied, group => backup.Parts.Any(part => part.Name == group.Name));
             if (emptied is not [])

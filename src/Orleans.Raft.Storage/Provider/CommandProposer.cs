@@ -117,7 +117,11 @@ internal sealed partial class CommandProposer(
                     cancellationToken
                 ) ?? RaftGroup.ProposeAsync(location.Group, encoded, call.HeldBytes, cancellationToken)
             );
-            await (seams.Leases?.ConfirmWriteAsync(id.GrainId) ?? Task.CompletedTask);
+            if (seams.Leases is not null)
+            {
+                await seams.Leases.ConfirmWriteAsync(id.GrainId);
+            }
+
             isAnswered = true;
             answer = GrainAnswer.Decode(location.Group.Id, bytes);
         }

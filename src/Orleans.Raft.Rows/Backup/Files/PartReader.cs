@@ -31,7 +31,11 @@ internal sealed class PartReader(
     {
         await using var file = await OpenAsync(backup, part, cancellationToken);
         await using var stored = Count(part, file);
-        await (use?.Invoke(stored) ?? Task.CompletedTask);
+        if (use is not null)
+        {
+            await use(stored);
+        }
+
         await stored.RequireAsync(backup.Name, part, cancellationToken);
     }
 

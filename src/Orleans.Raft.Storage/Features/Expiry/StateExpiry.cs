@@ -123,7 +123,11 @@ internal sealed class StateExpiry(
         var expectation = WritePrecondition.Exactly(version);
         var command = new GrainCommand(GrainCommandKind.Delete, location, OperationIds.Next(), expectation);
         var events = outbox.BeginWrite(grain, expiry.Declared.StateName, taken: null);
-        await (events?.PrepareAsync(command, cancellationToken) ?? default);
+        if (events is not null)
+        {
+            await events.PrepareAsync(command, cancellationToken);
+        }
+
         var answer = await router.ProposeAsync(
             location,
             events?.Encode(command) ?? command.Encode(),

@@ -107,7 +107,11 @@ internal sealed class StateImport(
     {
         var location = await router.LocateAsync(state.GrainId, state.StateName, cancellationToken);
         var command = InsertOf(location, state) with { IndexKeys = IndexKeys };
-        await (Holds?.HoldAsync(location.Key, cancellationToken) ?? Task.CompletedTask);
+        if (Holds is not null)
+        {
+            await Holds.HoldAsync(location.Key, cancellationToken);
+        }
+
         var written = ImportOutcome.Written;
         for (var attempt = 1; ; attempt++)
         {
