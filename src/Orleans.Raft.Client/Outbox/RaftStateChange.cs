@@ -1,3 +1,4 @@
+using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Serialization;
 using Orleans.Storage;
@@ -23,6 +24,10 @@ public sealed class RaftStateChange : IOnDeserialized
 
     [Id(6)]
     private readonly uint _serializer;
+
+    // The MemberDigests of the state. Only a client gets them.
+    [Id(8)]
+    private byte[]? _digests;
 
     [NonSerialized]
     private IServiceProvider? _services;
@@ -86,6 +91,8 @@ public sealed class RaftStateChange : IOnDeserialized
     /// log-consistency provider <c>LogStorage</c>, it is the <see cref="List{T}"/> of the grain's events.</typeparam>
     /// <exception cref="InvalidOperationException">This process is a client, or lacks the storage provider, and the
     /// state is not in Orleans' binary format. Use the overload that takes a serializer.</exception>
+    /// <exception cref="InvalidDataException">This process is a client, and its class would misread the
+    /// state.</exception>
     public T? GetState<T>() => Kind is RaftStateChangeKind.Cleared ? default : GetState<T>(FindSerializer<T>());
 
     /// <summary>The written state, read with a given serializer; the default value after a clear.</summary>
@@ -99,10 +106,9 @@ public sealed class RaftStateChange : IOnDeserialized
             return default;
         }
 
-        var payload = new BinaryData(Payload);
-        return Wrapper is null
-            ? serializer.Deserialize<T>(payload)
-            : Wrapper.Read<T>(serializer, payload, GrainId, StateName);
+        var state = Read<T>(serializer);
+        MemberDigests.Require(_digests, [state], () => [Read<T>(serializer)]);
+        return state;
     }
 
     /// <inheritdoc/>
@@ -110,6 +116,35 @@ public sealed class RaftStateChange : IOnDeserialized
 
     /// <inheritdoc/>
     void IOnDeserialized.OnDeserialized(DeserializationContext context) => _services = context.ServiceProvider;
+
+    /// <summary>Reads the state as its grain declares it, on a copy that a silo is about to send to a client.</summary>
+    internal void AddDigests()
+    {
+        var declared = _services?.GetKeyedService<DeclaredClassOf>(StorageName)?.Invoke(GrainId.Type, StateName);
+        if (declared is null || Kind is RaftStateChangeKind.Cleared)
+        {
+            return;
+        }
+
+        var asked = Wrapper?.IsLog is true ? typeof(List<>).MakeGenericType(declared) : declared;
+        var read = typeof(RaftStateChange).GetMethod(nameof(GetState), Type.EmptyTypes)!.MakeGenericMethod(asked);
+        try
+        {
+            _digests = MemberDigests.Of([read.Invoke(this, null)]);
+        }
+        catch (TargetInvocationException)
+        {
+            // This silo has no values to compare. The client may not need the state, or may be able to read it.
+        }
+    }
+
+    private T? Read<T>(IGrainStorageSerializer serializer)
+    {
+        var payload = new BinaryData(Payload);
+        return Wrapper is null
+            ? serializer.Deserialize<T>(payload)
+            : Wrapper.Read<T>(serializer, payload, GrainId, StateName);
+    }
 
     private int VersionOf<T>() =>
         Wrapper?.StoredClassOf(typeof(T)) is { } stored ? StateVersions.Of(stored) : StateVersions.Of<T>();
@@ -125,6 +160,9 @@ public sealed class RaftStateChange : IOnDeserialized
                         + $"{nameof(GetState)}."
                 );
 }
+
+/// <summary>Finds the class that grains declare for a state. A service whose key is the provider's name.</summary>
+internal delegate Type? DeclaredClassOf(GrainType grainType, string stateName);
 
 /// <summary>The serializers of a grain storage provider. A service whose key is the provider's name.</summary>
 internal interface ISerializersById

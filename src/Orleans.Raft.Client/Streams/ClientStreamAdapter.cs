@@ -40,7 +40,8 @@ internal sealed class ClientStreamAdapter(IServiceProvider services, string name
             return;
         }
 
-        var payload = EventPayload.Encode(_serializer, all, requestContext);
+        var plain = EventPayload.Decode(EventPayload.Encode(_serializer, all, requestContext));
+        var payload = (plain with { Events = EventReader.WithDigests(_serializer, plain.Events) }).Encode();
         EventPayload.RequireFit(name, streamId, payload.Length, _options.MaxEventSize);
         _gateway ??= services.GetRequiredService<IGrainFactory>().GetGrain<IStreamGatewayGrain>(name);
         try

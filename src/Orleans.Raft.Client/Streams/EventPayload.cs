@@ -8,6 +8,7 @@ namespace Orleans.Raft;
 /// <summary>
 /// The events of one call to publish, as they are stored. Little-endian: number of events (4), the request context
 /// (4 + n), the events. Both are in Orleans' binary format, and silos pass the events on without deserializing them.
+/// Those of a client are followed by their <see cref="MemberDigests"/>.
 /// </summary>
 internal readonly record struct EventPayload(int Count, ReadOnlyMemory<byte> Context, ReadOnlyMemory<byte> Events)
 {

@@ -18,11 +18,67 @@ internal static class EventReader
     private const string TypeKey = "Orleans.Raft.UnreadableType";
     private const int NameStart = 1 + sizeof(uint);
 
+    // Serialized events may be followed by MemberDigests, their number (2) and this byte, with which no array ends.
+    // Orleans' serializer does not look at what follows the array, so every release reads such events.
+    private const byte EndOfDigests = 0xd1;
+    private const int FooterSize = sizeof(ushort) + 1;
+
     public static IServiceProvider ServicesOf(Serializer serializer) => serializer.SessionPool.CodecProvider.Services;
 
-    /// <exception cref="InvalidDataException">They can't be read.</exception>
-    public static object?[] ReadEvents(Serializer serializer, ReadOnlyMemory<byte> bytes) =>
-        Read<object?[]>(serializer, bytes, "An event", static events => events);
+    /// <exception cref="InvalidDataException">They can't be read, or not as their sender has read them.</exception>
+    public static object?[] ReadEvents(Serializer serializer, ReadOnlyMemory<byte> bytes)
+    {
+        var events = ReadOnce();
+        try
+        {
+            MemberDigests.Require(DigestsIn(bytes.Span), events, ReadOnce);
+        }
+        catch (InvalidDataException misread)
+        {
+            throw Unreadable("An event", unknown: null, FindTypeNames(bytes.Span).FirstOrDefault(), misread);
+        }
+
+        return events;
+
+        object?[] ReadOnce() => Read<object?[]>(serializer, bytes, "An event", static all => all);
+    }
+
+    /// <summary>Serialized events as they go from a client to a silo, or the other way.</summary>
+    public static ReadOnlyMemory<byte> WithDigests(Serializer serializer, ReadOnlyMemory<byte> bytes)
+    {
+        if (!DigestsIn(bytes.Span).IsEmpty || FindTypeNames(bytes.Span) is [])
+        {
+            return bytes;
+        }
+
+        object?[] events;
+        try
+        {
+            events = ReadEvents(serializer, bytes);
+        }
+        catch (InvalidDataException)
+        {
+            // This process need not have the class. The receiver reports an event that it can't read either.
+            return bytes;
+        }
+
+        if (events is [RaftStateChange change])
+        {
+            change.AddDigests();
+            return serializer.SerializeToArray(events);
+        }
+
+        var digests = MemberDigests.Of(events);
+        if (digests.Length == 0)
+        {
+            return bytes;
+        }
+
+        byte[] whole = [.. bytes.Span, .. digests, 0, 0, EndOfDigests];
+        var count = (ushort)(digests.Length / MemberDigests.EntrySize);
+        BinaryPrimitives.WriteUInt16LittleEndian(whole.AsSpan(^FooterSize..), count);
+        return whole;
+    }
 
     /// <exception cref="InvalidDataException">It can't be read.</exception>
     public static Dictionary<string, object> ReadContext(Serializer serializer, ReadOnlyMemory<byte> bytes) =>
@@ -80,6 +136,18 @@ internal static class EventReader
             // The type is not allowed here, or its assembly can't be loaded.
             return null;
         }
+    }
+
+    private static ReadOnlySpan<byte> DigestsIn(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.Length < FooterSize || bytes[^1] != EndOfDigests)
+        {
+            return default;
+        }
+
+        var size = BinaryPrimitives.ReadUInt16LittleEndian(bytes[^FooterSize..]) * MemberDigests.EntrySize;
+        var rest = bytes[..^FooterSize];
+        return size <= rest.Length ? rest[^size..] : default;
     }
 
     private static T Read<T>(

@@ -99,6 +99,18 @@ internal sealed class StreamBatch : IBatchContainer, IOnDeserialized
         return new StreamBatch(_stream, [.. parts], _context, _serializer);
     }
 
+    /// <summary>The batch for a client, whose classes no silo has checked.</summary>
+    public StreamBatch WithDigests()
+    {
+        var parts = Array.ConvertAll(_parts, part =>
+            part with
+            {
+                Events = EventReader.WithDigests(_serializer, part.Events),
+            }
+        );
+        return new StreamBatch(_stream, parts, _context, _serializer);
+    }
+
     /// <inheritdoc/>
     /// <exception cref="InvalidDataException">An event can't be deserialized.</exception>
     public IEnumerable<Tuple<T, StreamSequenceToken>> GetEvents<T>()

@@ -159,7 +159,7 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
             throw unreadable;
         }
 
-        call.Request.SetArgument(2, sent);
+        call.Request.SetArgument(2, call.TargetId.IsClient() ? sent.WithDigests() : sent);
         call.Request.SetArgument(3, (History is { HasSkipped: true } history ? history.Handshake : _handshake)!);
         OrleansStreaming.Replace(call, new LongTimeoutRequest(call.Request, monitor.LongestCall));
         var sending = send();

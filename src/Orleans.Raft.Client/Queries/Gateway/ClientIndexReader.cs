@@ -115,6 +115,7 @@ internal sealed class ClientIndexReader<TState>(ClientStateReader silos, RaftInd
             IsReversed = query.IsReversed,
             SkipsFailed = query.SkipsFailed,
             WantsStates = query.Result is not IndexResult.Id || query.Filter is not null,
+            Build = MemberDigests.BuildOf(typeof(TState)),
         };
 
     // The filter is not applied.

@@ -71,9 +71,16 @@ internal sealed class ClientStateReader(IClusterClient client, string provider) 
     /// <exception cref="RaftException">It cannot be read as that type.</exception>
     public TState? StateOf<TState>(GatewayState sent, string stateName)
     {
+        if (sent.ETag is null)
+        {
+            return default;
+        }
+
         try
         {
-            return sent.ETag is null ? default : _serializer.Deserialize<TState>(sent.State);
+            var state = _serializer.Deserialize<TState>(sent.State);
+            MemberDigests.Require(sent.Digests.Span, [state], () => [_serializer.Deserialize<TState>(sent.State)]);
+            return state;
         }
         catch (Exception exception)
         {

@@ -65,6 +65,10 @@ internal sealed record GatewayQuery
 
     [Id(5)]
     public bool WantsStates { get; init; }
+
+    /// <summary>The <see cref="MemberDigests.BuildOf"/> the client's state class.</summary>
+    [Id(6)]
+    public ulong Build { get; init; }
 }
 
 /// <summary>A result of a query, or a change of a feed.</summary>
@@ -72,12 +76,14 @@ internal sealed record GatewayQuery
 /// <param name="ETag">Null if there is no state, or if none was asked for.</param>
 /// <param name="State">The state, in Orleans' binary format.</param>
 /// <param name="IndexKey">That of a result's entry.</param>
+/// <param name="Digests">The state's <see cref="MemberDigests"/>, unless the client has the silo's own classes.</param>
 [GenerateSerializer, Immutable, Alias("Orleans.Raft.GatewayState")]
 internal readonly record struct GatewayState(
     [property: Id(0)] GrainId GrainId,
     [property: Id(1)] string? ETag = null,
     [property: Id(2)] ReadOnlyMemory<byte> State = default,
-    [property: Id(3)] ReadOnlyMemory<byte> IndexKey = default
+    [property: Id(3)] ReadOnlyMemory<byte> IndexKey = default,
+    [property: Id(4)] ReadOnlyMemory<byte> Digests = default
 );
 
 [GenerateSerializer, Immutable, Alias("Orleans.Raft.GatewayPage")]

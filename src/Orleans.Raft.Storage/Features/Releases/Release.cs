@@ -115,6 +115,10 @@ internal sealed class Release(
         $"add {string.Join(" and ", changes.Distinct().Select(static one => $"\"{one}\""))} to "
         + $"RaftGrainStorageOptions.{nameof(IReleaseOptions.AcceptStateLoss)}";
 
+    /// <inheritdoc cref="DeclaredClassOf"/>
+    public Type? ClassOf(GrainType grainType, string stateName) =>
+        Kinds.FirstOrDefault(one => one.GrainType == grainType && one.StateName == stateName)?.Class;
+
     /// <summary>Null for a serializer of the application.</summary>
     public Contract? ContractOf(StateSerializer serializer) =>
         _contracts.GetOrAdd(serializer.First.SerializerId, _ => Contract.Of(serializer.Serializer, Shapes, services));

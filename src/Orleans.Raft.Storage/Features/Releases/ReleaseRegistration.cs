@@ -12,6 +12,7 @@ internal static class ReleaseRegistration
     public static void AddReleaseGuard(this IServiceCollection services, string name)
     {
         services.AddPart(name, static parts => new Release(parts.Name, parts.Options, parts.Serializers, parts.Silo));
+        services.AddPart<DeclaredClassOf>(name, static parts => parts.Own<Release>().ClassOf);
         services.AddPart(name, static parts => new PayloadGuard(
             parts.Own<Release>(),
             parts.Router,

@@ -65,7 +65,8 @@ internal sealed class ClientReads
             var state = _states.CanSendAsStored(record, version)
                 ? record.Payload
                 : _states.Serialize(hit.State ?? index.StateOf(record), type);
-            return new(record.GrainId, record.ETag, state, hit.IndexKey);
+            var digests = _states.DigestsOf(state, type, sent.Build);
+            return new(record.GrainId, record.ETag, state, hit.IndexKey, digests);
         }
     }
 
@@ -123,7 +124,8 @@ internal sealed class ClientReads
             var state = _states.CanSendAsStored(record, version)
                 ? record.Payload
                 : _states.Serialize(feed.Read(record), feed.StateType);
-            return new(record.GrainId, record.ETag, state);
+            var digests = _states.DigestsOf(state, feed.StateType, clientBuild: null);
+            return new(record.GrainId, record.ETag, state, Digests: digests);
         }
     }
 

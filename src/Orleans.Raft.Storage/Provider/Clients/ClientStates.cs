@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
 using Orleans.Serialization;
+using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
@@ -10,10 +12,37 @@ namespace Orleans.Raft.Storage.Provider;
 /// </summary>
 internal sealed class ClientStates(StateSerializers stored, Serializer serializer)
 {
+    private readonly ConcurrentDictionary<Type, TypedSerializer> _readers = new();
+
     /// <summary>Whether a record's payload has that form, for a version of the state's class.</summary>
     public bool CanSendAsStored(RaftStateRecord record, int version) =>
         record.SerializerId == SerializerId.Binary.In(version)
         && stored.WrapperOf(record.GrainId.Type, record.StateName) is null;
+
+    /// <summary>The <see cref="MemberDigests"/> of a state in that form; none if the client can't misread it.</summary>
+    public byte[] DigestsOf(ReadOnlyMemory<byte> state, Type declared, ulong? clientBuild)
+    {
+        // A class that the bytes name may be of an assembly that the build does not cover.
+        if (clientBuild == MemberDigests.BuildOf(declared) && EventReader.FindTypeNames(state.Span) is [])
+        {
+            return [];
+        }
+
+        var reader = _readers.GetOrAdd(
+            declared,
+            static (type, binary) => TypedSerializer.For(type, new OrleansGrainStorageSerializer(binary)),
+            serializer
+        );
+        try
+        {
+            return MemberDigests.Of([reader.Read(state)]);
+        }
+        catch (Exception exception) when (exception is not OutOfMemoryException)
+        {
+            // The client reports a state that it can't read, with its grain.
+            return [];
+        }
+    }
 
     /// <exception cref="RaftException">Orleans cannot serialize the class.</exception>
     public byte[] Serialize(object? state, Type declared)
