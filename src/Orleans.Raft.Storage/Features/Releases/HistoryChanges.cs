@@ -54,37 +54,35 @@ internal sealed class HistoryChanges(Release release, GroupRouter router)
     {
         var place = change[..Math.Max(0, change.LastIndexOf('@'))];
         var isKnown = false;
-        await _store.ChangeAsync(
-            history =>
-            {
-                isKnown = history.Kinds.Any(kind => kind.AllLayouts.Any(Has));
-                return history.Kinds.Aggregate(history, (changed, kind) =>
-                    changed.With(
-                        kind with
-                        {
-                            Layouts = kind
-                                .Layouts?.Select(one =>
-                                    Has(one) ? one with { Accepted = [.. (one.Accepted ?? []).Union([change])] } : one
-                                )
-                                .ToArray(),
-                        }
-                    )
-                );
-            },
-            cancellationToken
-        );
+        await _store.ChangeAsync(Accept, cancellationToken);
         return isKnown;
 
-        bool Has(StateLayout layout) =>
-            layout.Class == place
-            || layout.Types.ContainsKey(place)
-            || (
-                place.LastIndexOf('.') is > 0 and var dot
-                && layout.Types.GetValueOrDefault(place[..dot]) is { } owner
-                && owner
-                    .AllMembers.Select(static one => one.Name)
-                    .Concat(owner.Values?.Select(static one => one.Name) ?? [])
-                    .Contains(place[(dot + 1)..])
+        ReleaseHistory Accept(ReleaseHistory history)
+        {
+            isKnown = history.Kinds.Any(kind => kind.AllLayouts.Any(one => Has(one, place)));
+            return history.Kinds.Aggregate(history, (changed, kind) =>
+                changed.With(kind with { Layouts = kind.Layouts?.Select(AcceptIn).ToArray() })
             );
+        }
+
+        StateLayout AcceptIn(StateLayout layout) =>
+            Has(layout, place) ? layout with { Accepted = [.. (layout.Accepted ?? []).Union([change])] } : layout;
+    }
+
+    private static bool Has(StateLayout layout, string place)
+    {
+        if (layout.Class == place || layout.Types.ContainsKey(place))
+        {
+            return true;
+        }
+
+        var dot = place.LastIndexOf('.');
+        if (dot <= 0 || !layout.Types.TryGetValue(place[..dot], out var owner))
+        {
+            return false;
+        }
+
+        var name = place[(dot + 1)..];
+        return owner.AllMembers.Any(one => one.Name == name) || (owner.Values ?? []).Any(one => one.Name == name);
     }
 }

@@ -27,10 +27,16 @@ internal sealed class HistoryStore(GroupRouter router)
             ? PayloadOf(found.Record)
             : default;
 
-    public async Task<StoredHistory> ReadAsync(RaftReadOptions options, CancellationToken cancellationToken) =>
-        await router.ReadAsync(await LocateAsync(cancellationToken), options, cancellationToken) is { } record
-            ? new(record.Exists ? ReleaseHistory.Decode(PayloadOf(record)) : ReleaseHistory.Empty, record.Version)
-            : new(ReleaseHistory.Empty, Version: null);
+    public async Task<StoredHistory> ReadAsync(RaftReadOptions options, CancellationToken cancellationToken)
+    {
+        var location = await LocateAsync(cancellationToken);
+        if (await router.ReadAsync(location, options, cancellationToken) is not { } record)
+        {
+            return new(ReleaseHistory.Empty, Version: null);
+        }
+
+        return new(record.Exists ? ReleaseHistory.Decode(PayloadOf(record)) : ReleaseHistory.Empty, record.Version);
+    }
 
     /// <summary>Replaces a history; false if another silo has done so since it was read.</summary>
     public async Task<bool> TryReplaceAsync(

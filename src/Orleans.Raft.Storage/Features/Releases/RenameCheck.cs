@@ -57,10 +57,13 @@ internal sealed class RenameCheck(Release release)
         {
             var lost = history.Of(name);
             var moved = release.AllKinds.FirstOrDefault(one => one.Kind.Name == name);
-            var heir = moved.Kind
-                ?? fresh
-                    .Where(one => IsAlike(lost, one))
-                    .MaxBy(one => (one.Name.GrainType == name.GrainType, one.StateName == name.StateName));
+            var heir = moved.Kind;
+            if (heir is null)
+            {
+                var alike = fresh.Where(one => IsAlike(lost, one));
+                heir = alike.MaxBy(one => (one.Name.GrainType == name.GrainType, one.StateName == name.StateName));
+            }
+
             if (
                 heir is not null
                 && !release.Options.AcceptStateLoss.Contains(IdOf(release.Provider, name, heir))

@@ -167,15 +167,21 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         comparing.Ignore();
         await comparing.CompletesWithinAsync(QueryLimit, Host.Time, cancellationToken);
         cancellationToken.ThrowIfCancellationRequested();
-        return (comparing.IsCompleted ? await comparing : null) switch
+        if (!comparing.IsCompleted)
         {
-            null => throw NotReady("Its entries are being compared with the states."),
-            { Different: { } grain } => throw NotReady(
+            throw NotReady("Its entries are being compared with the states.");
+        }
+
+        var found = await comparing;
+        if (found.Different is { } grain)
+        {
+            throw NotReady(
                 $"Another release has given grain {grain} other entries. It is built again when all silos run the "
                     + "same release."
-            ),
-            var found => found.Incomplete,
-        };
+            );
+        }
+
+        return found.Incomplete;
 
         RaftIndexNotReadyException NotReady(string reason) =>
             new($"Index {index} of '{provider}' is not ready, because its selectors may have changed. {reason}");

@@ -95,9 +95,12 @@ internal sealed class SelectorComparison(
     {
         var found = new ConcurrentQueue<Compared>();
         await groups.AskAllAsync(AskAsync, cancellationToken);
-        return found.FirstOrDefault(static one => one.Different is not null)
-            ?? found.FirstOrDefault(static one => one.Incomplete is not null)
-            ?? Compared.Same;
+        if (found.FirstOrDefault(static one => one.Different is not null) is { } different)
+        {
+            return different;
+        }
+
+        return found.FirstOrDefault(static one => one.Incomplete is not null, Compared.Same);
 
         async Task<IndexPage> AskAsync(IRaftGroup group)
         {

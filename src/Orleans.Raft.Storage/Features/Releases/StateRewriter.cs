@@ -48,11 +48,18 @@ internal sealed class StateRewriter(Release release, GroupRouter router, Payload
                 .Skip(1)
                 .Select(one => StateShapes.NameOf(StateVersions.ClassIn(conversions.ClassOf(stored, one)!))),
         ];
-        return classes is [] ? null
-            : conversions.WrittenVersionOf(stored) != StateVersions.Of(stored)
-                ? $"They are stored as {classes[0]}, because the conversion has a way back."
-            : $"If all silos run this release, {string.Join(" and ", classes)} and the conversion can go. Only "
-                + "older backups still need them.";
+        if (classes is [])
+        {
+            return null;
+        }
+
+        if (conversions.WrittenVersionOf(stored) != StateVersions.Of(stored))
+        {
+            return $"They are stored as {classes[0]}, because the conversion has a way back.";
+        }
+
+        return $"If all silos run this release, {string.Join(" and ", classes)} and the conversion can go. Only "
+            + "older backups still need them.";
     }
 
     private async Task<ImportOutcome> RewriteAsync(

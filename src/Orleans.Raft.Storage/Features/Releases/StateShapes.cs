@@ -162,17 +162,16 @@ internal sealed class StateShapes(IReadOnlyCollection<Assembly> assemblies, ICol
     }
 
     /// <summary>The attributes of a field, with those of its property.</summary>
-    public static IEnumerable<Attribute> AttributesOf(FieldInfo field) =>
-        field
-            .GetCustomAttributes()
-            .Concat(
-                field.Name.StartsWith('<')
-                    ? field
-                        .DeclaringType!.GetProperty(StateComparison.NameOf(field), StateComparison.Own)
-                        ?.GetCustomAttributes()
-                        ?? []
-                    : []
-            );
+    public static IEnumerable<Attribute> AttributesOf(FieldInfo field)
+    {
+        if (!field.Name.StartsWith('<'))
+        {
+            return field.GetCustomAttributes();
+        }
+
+        var property = field.DeclaringType!.GetProperty(StateComparison.NameOf(field), StateComparison.Own);
+        return field.GetCustomAttributes().Concat(property?.GetCustomAttributes() ?? []);
+    }
 
     /// <summary>Whether an attribute says that a field is transient.</summary>
     public static bool IsIgnored(FieldInfo field) => AttributesOf(field).Any(Excludes);

@@ -61,9 +61,12 @@ internal sealed class StoredKeys(LocalIndex index, IndexGroups groups, StateSeri
                 serializers
             )
         );
-        return failure is not null || stored.Is(own) ? KeyMatch.Same
-            : stored.IsPending ? KeyMatch.Pending
-            : KeyMatch.Different;
+        if (failure is not null || stored.Is(own))
+        {
+            return KeyMatch.Same;
+        }
+
+        return stored.IsPending ? KeyMatch.Pending : KeyMatch.Different;
     }
 
     /// <summary>Reads all states until one differs, and changes nothing.</summary>
@@ -74,9 +77,11 @@ internal sealed class StoredKeys(LocalIndex index, IndexGroups groups, StateSeri
             owners,
             from => PageAt(from).Encode(),
             static (group, bytes) =>
-                IndexPage.Decode(group, bytes) is var page && page.Result is IndexReadResult.Done
-                    ? new(page.Records, page.Next, page.Next.IsEmpty)
-                    : new([], default, true),
+            {
+                var page = IndexPage.Decode(group, bytes);
+                var isDone = page.Result is IndexReadResult.Done;
+                return isDone ? new(page.Records, page.Next, page.Next.IsEmpty) : new([], default, true);
+            },
             static state => state.Position
         );
         foreach (var (_, slots) in owners.PartsOf(SlotMap.All))

@@ -256,13 +256,17 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
     /// <inheritdoc/>
     protected override string? StoredNameOf(Type type)
     {
+        foreach (var (id, known) in _manifest.WellKnownTypeIds)
+        {
+            if (known == type)
+            {
+                return $"#{id}";
+            }
+        }
+
         try
         {
-            return _manifest
-                .WellKnownTypeIds.Where(id => id.Value == type)
-                .Select(static id => $"#{id.Key}")
-                .FirstOrDefault()
-                ?? _names.Format(type);
+            return _names.Format(type);
         }
         catch (InvalidOperationException)
         {

@@ -96,14 +96,21 @@ internal sealed class ForeignMembers
     // The events of a log are elements of a list, like any others.
     private IEnumerable<(StoredValue Value, TypePair Pair)> StatesIn(StoredValue value, TypePair pair)
     {
+        if (value.IsNull)
+        {
+            return [];
+        }
+
         var written = Comparison!.Written;
-        return value.IsNull ? []
-            : ReferenceEquals(pair.Written, written.TypeOf(written.Class))
-            || written.Wrapper is "" or "LogStateWithMetaData"
-                ? [(value.Resolved, pair)]
-            : pair
-                .Members.Where(static one => one.Type is not null)
-                .SelectMany(member => value.Get(member.Written.Key).SelectMany(part => StatesIn(part, member.Type!)));
+        var isState = ReferenceEquals(pair.Written, written.TypeOf(written.Class));
+        if (isState || written.Wrapper is "" or "LogStateWithMetaData")
+        {
+            return [(value.Resolved, pair)];
+        }
+
+        return pair
+            .Members.Where(static one => one.Type is not null)
+            .SelectMany(member => value.Get(member.Written.Key).SelectMany(part => StatesIn(part, member.Type!)));
     }
 
     private void Copy(StoredValue from, StoredValue to, TypePair pair, bool isSame)
@@ -171,13 +178,17 @@ internal sealed class ForeignMembers
     }
 
     // An element is recognized by its content, and a dictionary's value by its key.
-    private static ILookup<string, StoredValue> Labelled(StoredValue owner, string key) =>
-        key.EndsWith(StoredValue.Values, StringComparison.Ordinal)
-            ? owner
-                .Get(key.Replace(StoredValue.Values, StoredValue.Keys, StringComparison.Ordinal))
-                .Zip(owner.Get(key))
-                .ToLookup(static one => one.First.Content, static one => one.Second)
-            : owner.Get(key).ToLookup(one => key.EndsWith(']') || key.EndsWith('}') ? one.Content : "");
+    private static ILookup<string, StoredValue> Labelled(StoredValue owner, string key)
+    {
+        if (key.EndsWith(StoredValue.Values, StringComparison.Ordinal))
+        {
+            var keys = owner.Get(key.Replace(StoredValue.Values, StoredValue.Keys, StringComparison.Ordinal));
+            return keys.Zip(owner.Get(key)).ToLookup(static one => one.First.Content, static one => one.Second);
+        }
+
+        var isElement = key.EndsWith(']') || key.EndsWith('}');
+        return owner.Get(key).ToLookup(one => isElement ? one.Content : "");
+    }
 
     private void Lose(StoredValue holder) =>
         _lost.UnionWith(holder.All().Where(_values.ContainsKey).Select(one => _values[one]));

@@ -84,25 +84,39 @@ internal sealed partial class LayoutComparison
             (Floating.Contains(from) && (widening < 0 || to == Decimal)) || (from == Decimal && Floating.Contains(to))
         )
         {
-            Add(pair.Changes, retyped with { Concerns = IsRounded, IsOfNewValues = true });
+            var rounded = retyped with { Concerns = value => value is not null && IsRounded(value, from, to) };
+            Add(pair.Changes, rounded with { IsOfNewValues = true });
         }
         else
         {
             Add(pair.Changes, retyped with { Concerns = static value => value is { IsBlank: false } });
         }
+    }
 
-        bool IsRounded(StoredValue? value) =>
-            value is not null && from == Decimal
-                ? BinaryPayloads.DecimalOf(value) is not { } exact
-                    || Math.Abs(exact) >= (decimal)long.MaxValue
-                    || exact != (to == Floating[0] ? (decimal)(float)exact : (decimal)(double)exact)
-                : value is not null
-                    && BinaryPayloads.FloatOf(value) is { } number
-                    && (
-                        to == Decimal
-                            ? !(Math.Abs(number) < (double)decimal.MaxValue && (double)(decimal)number == number)
-                            : !number.Equals((float)number)
-                    );
+    private static bool IsRounded(StoredValue value, string from, string to)
+    {
+        if (from == Decimal)
+        {
+            if (BinaryPayloads.DecimalOf(value) is not { } exact || Math.Abs(exact) >= (decimal)long.MaxValue)
+            {
+                return true;
+            }
+
+            var read = to == Floating[0] ? (decimal)(float)exact : (decimal)(double)exact;
+            return read != exact;
+        }
+
+        if (BinaryPayloads.FloatOf(value) is not { } number)
+        {
+            return false;
+        }
+
+        if (to == Decimal)
+        {
+            return !(Math.Abs(number) < (double)decimal.MaxValue && (double)(decimal)number == number);
+        }
+
+        return !number.Equals((float)number);
     }
 
     // A new case can take the values of another, or make them ambiguous.

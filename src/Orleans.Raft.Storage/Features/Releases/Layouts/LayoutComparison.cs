@@ -250,15 +250,12 @@ internal sealed partial class LayoutComparison
             };
             Add(
                 pair.Changes,
-                pair.Written.Form is TypeLayout.Object
-                    ? change with
-                    {
-                        Concerns = static value => value?.IsShared is true,
-                    }
-                    : change with
-                    {
-                        Evidence = pair.Written.Form is TypeLayout.Map ? Evidence.Rewriting : Evidence.Reading,
-                    }
+                pair.Written.Form switch
+                {
+                    TypeLayout.Object => change with { Concerns = static value => value?.IsShared is true },
+                    TypeLayout.Map => change with { Evidence = Evidence.Rewriting },
+                    _ => change with { Evidence = Evidence.Reading },
+                }
             );
         }
     }
@@ -267,19 +264,24 @@ internal sealed partial class LayoutComparison
     private string? SuccessorOf(string stored, string written, string declared)
     {
         var reading = _reading.TypeOf(declared);
-        if ((reading.StoredName == stored ? declared : reading.Subclasses?.GetValueOrDefault(stored)) is { } same)
+        if (reading.StoredName == stored)
+        {
+            return declared;
+        }
+
+        if (reading.Subclasses?.GetValueOrDefault(stored) is { } same)
         {
             return same;
         }
 
-        var found = _reading.Resolve?.Invoke(stored);
-        return (reading.Subclasses?.Values.AsEnumerable() ?? [])
-            .Append(declared)
-            .FirstOrDefault(one =>
-                _reading.Resolve is null
-                    ? _isBinary && one == written
-                    : found is not null && _reading.TypeOf(one).Runtime == found
-            );
+        List<string> candidates = [.. reading.Subclasses?.Values.AsEnumerable() ?? [], declared];
+        if (_reading.Resolve is null)
+        {
+            return candidates.Find(one => _isBinary && one == written);
+        }
+
+        var found = _reading.Resolve(stored);
+        return candidates.Find(one => found is not null && _reading.TypeOf(one).Runtime == found);
     }
 
     private void CompareConverted(TypePair pair, TypeLayout reading, bool isSameType, Change retyped)
@@ -581,13 +583,13 @@ internal sealed partial class LayoutComparison
         }
     }
 
-    private bool AreAlike(MemberLayout one, MemberLayout other) =>
-        Shown(one.Type) == Shown(other.Type)
-        || (IsNumber(Shown(one.Type)) && IsNumber(Shown(other.Type)))
-        || (
-            Written.TypeOf(one.Type).Form is not TypeLayout.Value and var form
-            && form == _reading.TypeOf(other.Type).Form
-        );
+    private bool AreAlike(MemberLayout one, MemberLayout other)
+    {
+        var form = Written.TypeOf(one.Type).Form;
+        return Shown(one.Type) == Shown(other.Type)
+            || (IsNumber(Shown(one.Type)) && IsNumber(Shown(other.Type)))
+            || (form is not TypeLayout.Value && form == _reading.TypeOf(other.Type).Form);
+    }
 
     private string KeyOf(MemberLayout member)
     {

@@ -15,16 +15,26 @@ internal sealed class TypePair(TypeLayout written)
     public Dictionary<string, TypePair> Subclasses { get; } = [];
 
     /// <summary>The pair for a value, which may be of a subclass.</summary>
-    public TypePair For(StoredValue value) =>
-        (
-            written.Discriminator is { } key
-                ? value.Get(key).FirstOrDefault()?.Text
-                : value.TypeName ?? value.Resolved.TypeName ?? value.ImpliedName
-        )
-            is { } name
-            ? Subclasses.GetValueOrDefault(name)
-                ?? Subclasses.GetValueOrDefault(TypeLayout.WithoutArguments(name), this)
-            : this;
+    public TypePair For(StoredValue value)
+    {
+        var name = value.TypeName ?? value.Resolved.TypeName ?? value.ImpliedName;
+        if (written.Discriminator is { } key)
+        {
+            name = value.Get(key).FirstOrDefault()?.Text;
+        }
+
+        if (name is null)
+        {
+            return this;
+        }
+
+        if (Subclasses.TryGetValue(name, out var subclass))
+        {
+            return subclass;
+        }
+
+        return Subclasses.GetValueOrDefault(TypeLayout.WithoutArguments(name), this);
+    }
 
     /// <summary>The changes in its values, and in all that they can contain.</summary>
     public IEnumerable<Change> Reached()

@@ -96,7 +96,8 @@ internal sealed class BinaryPayloads(SerializerSessionPool sessions) : IPayloadF
         switch (tag.WireType)
         {
             case WireType.Reference:
-                value.Target = reader.ReadVarUInt32() is > 0 and var target ? all[(int)target - 1].Resolved : null;
+                var target = reader.ReadVarUInt32();
+                value.Target = target > 0 ? all[(int)target - 1].Resolved : null;
                 return value;
             case WireType.TagDelimited:
                 List<StoredValue> parts = [];

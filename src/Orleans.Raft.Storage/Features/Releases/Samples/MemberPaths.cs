@@ -78,11 +78,21 @@ internal sealed class MemberPaths(StateShapes shapes)
     private static string Plain(string name) => name.Replace("_", "", StringComparison.Ordinal).ToUpperInvariant();
 
     // The default of a struct such as ImmutableArray cannot be enumerated.
-    private IEnumerable<(string Step, object? Value)> PartsOf(object value) =>
-        shapes.FieldsOf(value.GetType()) is { } fields ? fields.Select(field => (StepTo(field), field.GetValue(value)))
-        : StateShapes.ElementOf(value.GetType()) is not null && StateComparison.Present(value) is IEnumerable elements
-            ? elements.Cast<object?>().Take(MaxValues).Select(static one => (Element, one))
-        : [];
+    private IEnumerable<(string Step, object? Value)> PartsOf(object value)
+    {
+        if (shapes.FieldsOf(value.GetType()) is { } fields)
+        {
+            return fields.Select(field => (StepTo(field), field.GetValue(value)));
+        }
+
+        var isCollection = StateShapes.ElementOf(value.GetType()) is not null;
+        if (isCollection && StateComparison.Present(value) is IEnumerable elements)
+        {
+            return elements.Cast<object?>().Take(MaxValues).Select(static one => (Element, one));
+        }
+
+        return [];
+    }
 }
 
 /// <summary>What is at a path.</summary>

@@ -161,10 +161,12 @@ internal sealed class SampleReader(
     private string[]? FindSuccessor(SampledMember member, List<(SampledValue Value, object? State)> states)
     {
         var steps = MemberPaths.StepsOf(member.Path);
-        if (_paths.Follow(states[0].State, steps).Removed is not var (removedAt, owner))
+        if (_paths.Follow(states[0].State, steps).Removed is not { } removed)
         {
             return steps;
         }
+
+        var (removedAt, owner) = removed;
 
         // The members of the subclasses show what has become of a member that holds them.
         if (member.Type == SampledMember.Subclasses || states is not [var first, var second, ..])
@@ -238,8 +240,9 @@ internal sealed class SampleReader(
     // Only the steps that are gone count as renamed. Below them, a member that still exists must keep its value.
     private string[] Renamed(string[] steps, string[] successor, object? state)
     {
-        while (_paths.Follow(state, steps).Removed is var (at, _))
+        while (_paths.Follow(state, steps).Removed is { } removed)
         {
+            var at = removed.Step;
             if (steps.Length != successor.Length || steps[at] == successor[at])
             {
                 return successor;
