@@ -91,14 +91,14 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
                 async () => (await metadata.ReadAsync(default)).History,
                 static history => history.Kinds.Any(static one => one.GrainType is UnlistedKinds.Events)
             );
-            var restarted = new CatalogGuard(silo.Services, static () => new RaftGrainStorageOptions());
+            var restarted = ReleaseRegistration.CreateCatalogGuard(silo.Services);
             await restarted.CheckAtStartAsync(default);
             await restarted.PassAsync(default);
 
             var earlier = StoredAs(StoredAs(recorded, typeof(Credit), "0:7"), typeof(Saving), "amount");
             await metadata.ChangeAsync(now => now.With(earlier), default);
 
-            var next = new CatalogGuard(silo.Services, static () => new RaftGrainStorageOptions());
+            var next = ReleaseRegistration.CreateCatalogGuard(silo.Services);
             var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(() =>
                 next.CheckAtStartAsync(default)
             );

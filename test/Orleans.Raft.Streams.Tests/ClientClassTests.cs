@@ -86,7 +86,7 @@ public sealed class ClientClassTests(ClientClassTests.Scene scene) : IClassFixtu
         Assert.All<Exception>([ofQuery, ofFeed, ofChange], static error =>
             Assert.Contains($"{typeof(TakingsRecord)}.Cents would get another value", error.Message)
         );
-        Assert.Equal(500, (await ofSameClass.FirstOrDefaultAsync())!.State.Cents);
+        Assert.Equal(500, (await ofSameClass.FirstOrDefaultAsync())?.State.Cents);
         Assert.Equal(500, change.GetState<Takings>()!.Cents);
     }
 

@@ -229,7 +229,7 @@ public sealed class SampleRulesTests
               "isPartial": false, "isRolledBack": false }] }] }
             """;
         var history = JsonSerializer.Deserialize<ReleaseHistory>(Stored, ReleaseHistory.Json)!;
-        var services = new ServiceCollection().AddSerializer().BuildServiceProvider();
+        var services = new ServiceCollection().AddLogging().AddSerializer().BuildServiceProvider();
         var serializers = new StateSerializers(
             "raft",
             new(Binary.Serializer, false, null),

@@ -1,5 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -17,11 +15,14 @@ namespace Orleans.Raft.Storage.Releases;
 /// them once it is active, or at least before it delivers an event or reads a journal, and stops if its release is
 /// refused.
 /// </remarks>
-internal sealed partial class CatalogGuard(IServiceProvider services, Func<IReleaseOptions> options)
-    : IStoredClasses,
-        ILifecycleParticipant<ISiloLifecycle>
+internal sealed partial class CatalogGuard(
+    Release release,
+    IFeatureHost host,
+    GuardedSilo silo,
+    ILogger logger
+) : IStoredClasses, ILifecycleParticipant<ISiloLifecycle>
 {
-    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
+    private readonly KindMetadataStore _metadata = new(host);
     private readonly Lock _lock = new();
 
     private bool _isNeeded;
@@ -29,54 +30,43 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
     // All callers share one attempt, whose result is the refusal. After a failure, the next caller begins another.
     private Task<string?>? _attempt;
 
-    // Resolved on first use, since lifecycle participants are created before the options are validated.
-    private IFeatureHost Host => field ??= services.GetRequiredService<IFeatureHost>();
-
-    private KindMetadataStore Metadata => field ??= new(Host);
-
-    private Release Release => field ??= new("", options(), serializers: null, services);
-
-    private LayoutRecorder Recorder => field ??= new(Release, ChangeAsync, _logger);
+    private LayoutRecorder Recorder => field ??= new(release, ChangeAsync, logger);
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        if (GuardedProvider.FirstOf(services) is null)
+        observer.Subscribe(
+            nameof(CatalogGuard),
+            SiloStages.CheckRelease,
+            silo.Quiet(CheckAtStartAsync),
+            stopping => _isNeeded ? Recorder.FinishAsync(stopping) : Task.CompletedTask
+        );
+        observer.Subscribe(nameof(CatalogGuard), ServiceLifecycleStage.Active, starting =>
         {
-            observer.Subscribe(
-                nameof(CatalogGuard),
-                SiloStages.CheckRelease,
-                InterruptedStart.Quiet(CheckAtStartAsync, services),
-                stopping => _isNeeded ? Recorder.FinishAsync(stopping) : Task.CompletedTask
-            );
-            observer.Subscribe(nameof(CatalogGuard), ServiceLifecycleStage.Active, starting =>
-            {
-                _ = RecordEarlyAsync();
-                return Task.CompletedTask;
-            });
-        }
+            _ = RecordEarlyAsync();
+            return Task.CompletedTask;
+        });
     }
 
     /// <exception cref="OrleansConfigurationException">The release is refused.</exception>
     public async Task CheckAtStartAsync(CancellationToken cancellationToken)
     {
-        var isOfCluster = IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster;
-        _isNeeded = isOfCluster && ReleaseGuard.FindsClasses(Release, _logger);
+        _isNeeded = ReleaseGuard.FindsClasses(release, logger);
         if (!_isNeeded)
         {
             return;
         }
 
-        using var timeout = new CancellationTokenSource(ReleaseGuard.StartLimit, Host.Time);
+        using var timeout = new CancellationTokenSource(ReleaseGuard.StartLimit, host.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            if (!await ReleaseGuard.MayReadCatalogAsync(Host, either.Token))
+            if (!await ReleaseGuard.MayReadCatalogAsync(host, either.Token))
             {
                 return;
             }
 
-            var check = await CheckAsync((await Metadata.ReadAsync(either.Token)).History);
+            var check = await CheckAsync((await _metadata.ReadAsync(either.Token)).History);
             if (check.Refusal is { } refusal)
             {
                 throw new OrleansConfigurationException(Explain(refusal));
@@ -145,7 +135,7 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
     // This silo's own catalog may be outdated, so it only saves a request if there is something to record.
     private async Task<string?> RecordAsync()
     {
-        var found = Metadata.Known;
+        var found = _metadata.Known;
         for (var isCurrent = false; ; isCurrent = true)
         {
             var history = found.History;
@@ -160,7 +150,7 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
             {
                 var reason = Explain(refusal);
                 LogStopping(reason);
-                services.GetService<IHostApplicationLifetime>()?.StopApplication();
+                silo.Stop();
                 return reason;
             }
 
@@ -175,7 +165,7 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
     private async Task<ReleaseCheck> CheckAsync(ReleaseHistory history)
     {
         var check = new ReleaseCheck(history);
-        await Release.CheckUnlistedAsync(check, isRunning: true);
+        await release.CheckUnlistedAsync(check, isRunning: true);
         return check;
     }
 
@@ -189,7 +179,7 @@ internal sealed partial class CatalogGuard(IServiceProvider services, Func<IRele
     {
         try
         {
-            return (await Metadata.ChangeAsync(change, CancellationToken.None)).Metadata;
+            return (await _metadata.ChangeAsync(change, CancellationToken.None)).Metadata;
         }
         catch (OutcomeUnknownException exception)
         {

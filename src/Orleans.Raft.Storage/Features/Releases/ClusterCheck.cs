@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -9,23 +8,18 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>All checks that a silo's release must pass in a cluster, in their order.</summary>
-/// <param name="release">The release.</param>
-/// <param name="router">Finds the provider's groups.</param>
-/// <param name="services">The silo's services.</param>
-/// <param name="onSearch">Is told when the result depends on the stored states.</param>
 internal sealed partial class ClusterCheck(
     Release release,
     GroupRouter router,
-    IServiceProvider services,
-    Action onSearch
+    SelectorCheck selectors,
+    IFeatureHost host,
+    ILogger logger
 )
 {
     // How many states of a kind show which serializers an earlier version of this product has used for it.
     private const int SurveyedStates = 1000;
     private const int StatesPerReport = 100_000;
 
-    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
-    private readonly IFeatureHost _host = services.GetRequiredService<IFeatureHost>();
     private readonly HistoryStore _store = new(router);
     private readonly RenameCheck _renames = new(release);
 
@@ -33,10 +27,14 @@ internal sealed partial class ClusterCheck(
     private readonly HashSet<SerializerId> _unneeded = [];
     private StateSearch? _search;
     private bool _hasListedTypes;
+    private volatile bool _hasSearched;
 
-    public KindMetadataStore Metadata => field ??= new(_host);
+    public KindMetadataStore Metadata => field ??= new(host);
 
-    public SelectorCheck Selectors => field ??= services.GetRequiredKeyedService<SelectorCheck>(release.Provider);
+    public SelectorCheck Selectors => selectors;
+
+    /// <summary>Whether a result has depended on the stored states.</summary>
+    public bool HasSearched => _hasSearched;
 
     /// <summary>What the classes alone show.</summary>
     public ReleaseCheck CheckClasses(StateSerializer writer, ReleaseCheck? check = null)
@@ -116,13 +114,13 @@ internal sealed partial class ClusterCheck(
             await Selectors.CheckAsync(check, isRunning, cancellationToken);
         }
 
-        if (release.Kinds.Count + Selectors.Codes.Count == 0 && history.ReleaseOf(_host.Silo) is null)
+        if (release.Kinds.Count + Selectors.Codes.Count == 0 && history.ReleaseOf(host.Silo) is null)
         {
             return check;
         }
 
         check.History = check.History.WithSilo(
-            _host.Silo,
+            host.Silo,
             new(id, [.. release.Kinds.Select(static one => one.Name)], []) { Selectors = [.. Selectors.Codes.Values] }
         );
 
@@ -201,7 +199,7 @@ internal sealed partial class ClusterCheck(
             check,
             history,
             from provider in Metadata.Known.StoredKinds ?? []
-            where provider.Key != release.Provider && _host.Catalog?.FamilyOf(provider.Key) is not null
+            where provider.Key != release.Provider && host.Catalog?.FamilyOf(provider.Key) is not null
             from kind in provider.Value
             select (provider.Key, kind)
         );
@@ -210,12 +208,12 @@ internal sealed partial class ClusterCheck(
     // kinds.
     private IEnumerable<KindName> PreviousKinds(ReleaseHistory history)
     {
-        if (history.ReleaseOf(_host.Silo) is { } previous)
+        if (history.ReleaseOf(host.Silo) is { } previous)
         {
             return previous.Kinds;
         }
 
-        if (IsHolder(_host.Silo))
+        if (IsHolder(host.Silo))
         {
             return history.Releases is null ? history.Kinds.Select(static one => one.Name) : [];
         }
@@ -230,9 +228,9 @@ internal sealed partial class ClusterCheck(
     }
 
     private bool IsHolder(string silo) =>
-        _host.Catalog?.Silos.Any(one => one.Silo == silo && Holders.Includes(one)) is true;
+        host.Catalog?.Silos.Any(one => one.Silo == silo && Holders.Includes(one)) is true;
 
-    private bool IsAlive(string silo) => silo == _host.Silo || !_host.Peers.IsGone(silo);
+    private bool IsAlive(string silo) => silo == host.Silo || !host.Peers.IsGone(silo);
 
     private IAsyncEnumerable<KeyedRecord> RecordsOf(KindName kind, CancellationToken cancellationToken)
     {
@@ -258,7 +256,7 @@ internal sealed partial class ClusterCheck(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        onSearch();
+        _hasSearched = true;
         var count = 0L;
         LogSearching(release.Provider, kind, count);
         await foreach (var (_, record) in RecordsOf(kind, cancellationToken))

@@ -18,7 +18,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// silo that meets an unknown tag finds its layout by reading the history again.
 /// </remarks>
 internal sealed partial class PayloadGuard(Release release, GroupRouter router, TimeProvider time, ILogger logger)
-    : IClassGuard
+    : IClassGuard,
+        IStoredClasses
 {
     private const int MaxUnknownTags = 1024;
 
@@ -35,15 +36,13 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
     private volatile View? _view;
     private Refresh _last = new(Task.CompletedTask, Began: 0, Restore: null);
 
-    /// <summary>False until <see cref="Begin"/>, and for good if the provider's groups belong to no cluster.</summary>
-    public bool HasBegun => Opened is not null;
-
     public LayoutRecorder Recorder => field ??= new(release, ChangeHistoryAsync, logger);
 
     private KindMetadataStore? Metadata { get; set; }
 
     private Dictionary<(GrainType, string), DeclaredKind> Kinds { get; set; } = [];
 
+    // Null until Begin, and for good if the provider's groups belong to no cluster.
     private OpenedKinds? Opened { get; set; }
 
     /// <summary>Begins to guard the release's kinds.</summary>
@@ -62,6 +61,19 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
         _view = new(history);
         _last = new(Task.CompletedTask, time.GetTimestamp(), Metadata?.Known.Restore?.Run);
     }
+
+    /// <inheritdoc/>
+    public void RecordEvents(ReadOnlyMemory<byte> events)
+    {
+        if (Opened is not null)
+        {
+            Recorder.RecordEventsSoon(events);
+        }
+    }
+
+    /// <inheritdoc/>
+    public ValueTask PassAsync(CancellationToken cancellationToken) =>
+        release.Serializers.Gate.PassAsync(cancellationToken);
 
     /// <inheritdoc/>
     public void CheckValues<T>(RaftStateId id, T state, StateSerializer writer, BinaryData payload)

@@ -2,13 +2,18 @@ using System.Collections.Concurrent;
 using System.IO.Hashing;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Metadata;
+using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Migration;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
+using Orleans.Serialization;
 using Orleans.Serialization.Configuration;
+using Orleans.Serialization.TypeSystem;
+using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Releases;
 
@@ -82,7 +87,7 @@ internal sealed class Release(
         field ??= new(provider, Classes, Kinds.Select(static one => one.Name).ToHashSet(), services);
 
     /// <summary>The classes that are stored outside of states.</summary>
-    public UnlistedKinds Unlisted => field ??= new(this, Classes, services);
+    public UnlistedKinds Unlisted => field ??= CreateUnlisted();
 
     // Orleans' generated code names every assembly that has serializable classes.
     public StateShapes Shapes =>
@@ -97,15 +102,18 @@ internal sealed class Release(
             options.TransientMembers
         );
 
-    public SampleCheck Samples => field ??= new(this, services);
+    public SampleCheck Samples =>
+        field ??= new(this, SiloTime.Of(services), services.GetRequiredService<ILogger<ReleaseGuard>>());
 
     /// <summary>The check for missing serializers, which also covers the states that no class shows.</summary>
-    public SerializerCheck Writers => field ??= new(this, services);
+    public SerializerCheck Writers =>
+        field ??= new(this, AllClasses.Select(one => $"{GrainTypeOf(one)}").ToHashSet());
+
+    private IEnumerable<Type> AllClasses =>
+        (services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []).Where(static one => !one.IsAbstract);
 
     private Dictionary<GrainType, Type> Classes =>
-        field ??= (services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? [])
-            .Where(static one => !one.IsAbstract && StateComparison.IsOfApplication(one))
-            .ToDictionary(one => services.GetRequiredService<GrainTypeResolver>().GetGrainType(one));
+        field ??= AllClasses.Where(StateComparison.IsOfApplication).ToDictionary(GrainTypeOf);
 
     /// <summary>The name by which a refusal is accepted that has no <see cref="Change"/>.</summary>
     public static string IdOf(string place, IEnumerable<string> texts) =>
@@ -233,6 +241,24 @@ internal sealed class Release(
         kind.IsOpened
             ? "a job in which each such grain writes its states"
             : $"'orleans-raft state rewrite {kind.GrainType} --name {kind.StateName} --provider {provider}'";
+
+    private GrainType GrainTypeOf(Type grain) => services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain);
+
+    private UnlistedKinds CreateUnlisted()
+    {
+        var serializer = new OrleansGrainStorageSerializer(services.GetRequiredService<Serializer>());
+        var binary = new KindSerializer(SerializerId.Binary, Contract.Of(serializer, Shapes, services)!);
+        var isOfOther = GuardedProvider.FirstOf(services) is { } first && first != provider;
+        return new(isOfOther ? [] : Classes, services.GetRequiredService<TypeConverter>(), binary, FindJournal);
+
+        KindSerializer? FindJournal() =>
+            services.GetService<JournalFormat>() switch
+            {
+                null => null,
+                { Json: { } json } => new(SerializerId.SystemTextJson, SystemTextJsonContract.Of(json, Shapes)),
+                _ => binary,
+            };
+    }
 
     private StateLayout? FindLayout(DeclaredKind kind, SerializerId id)
     {

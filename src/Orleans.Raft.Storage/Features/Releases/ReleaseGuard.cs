@@ -1,5 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -24,9 +22,15 @@ namespace Orleans.Raft.Storage.Releases;
 /// back until the release is recorded. That happens when its silo is active, so one that is refused leaves no trace.
 /// </para>
 /// </remarks>
-internal sealed partial class ReleaseGuard(string provider, IServiceProvider services)
-    : ILifecycleParticipant<ISiloLifecycle>,
-        IServiceGate
+internal sealed partial class ReleaseGuard(
+    Release release,
+    ClusterCheck cluster,
+    PayloadGuard payloads,
+    HistoryStore store,
+    IFeatureHost host,
+    GuardedSilo silo,
+    ILogger logger
+) : ILifecycleParticipant<ISiloLifecycle>, IServiceGate
 {
     public static readonly TimeSpan StartLimit = TimeSpan.FromSeconds(8);
 
@@ -34,49 +38,36 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
     private static readonly Backoff Retries = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(5));
 
-    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
-
     private bool _isNeeded;
     private string? _lastError;
     private volatile bool _isActive;
 
-    // The check has failed although the group's silos run, or has found a change that stored states may not survive.
+    // The check has failed although the group's silos run.
     private volatile bool _isInDoubt;
 
-    // Resolved on first use, since lifecycle participants are created before the options are validated.
-    private IFeatureHost Host => field ??= services.GetRequiredService<IFeatureHost>();
+    private string Provider => release.Provider;
 
-    private Release Release => field ??= services.GetRequiredKeyedService<Release>(provider);
-
-    private PayloadGuard Payloads => field ??= services.GetRequiredKeyedService<PayloadGuard>(provider);
-
-    private ClusterCheck Check => field ??= new(Release, Router, services, onSearch: () => _isInDoubt = true);
-
-    private StateSerializers Serializers => field ??= services.GetRequiredKeyedService<StateSerializers>(provider);
-
-    private GroupRouter Router => field ??= services.GetRequiredKeyedService<GroupRouter>(provider);
-
-    private HistoryStore Store => field ??= new(Router);
+    private StateSerializers Serializers => release.Serializers;
 
     /// <inheritdoc/>
     /// <remarks>
     /// A silo that may yet be refused is not ready, or a rolling deployment would go on to stop the next one.
     /// </remarks>
     public (string Reason, Remedy Remedy)? Closure =>
-        _isInDoubt && !Serializers.Gate.IsOpen
+        (_isInDoubt || cluster.HasSearched) && !Serializers.Gate.IsOpen
             ? (
-                $"It reads no state of '{provider}' until it has compared its state classes with those of "
+                $"It reads no state of '{Provider}' until it has compared its state classes with those of "
                     + "earlier releases.",
-                Remedies.NotReady(Host.Silo)
+                Remedies.NotReady(host.Silo)
             )
             : null;
 
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        var name = $"{nameof(ReleaseGuard)} {provider}";
-        var work = new BackgroundWork(SiloTime.Of(services));
-        observer.Subscribe(name, SiloStages.CheckRelease, InterruptedStart.Quiet(CheckAtStartAsync, services));
+        var name = $"{nameof(ReleaseGuard)} {Provider}";
+        var work = new BackgroundWork(host.Time);
+        observer.Subscribe(name, SiloStages.CheckRelease, silo.Quiet(CheckAtStartAsync));
         work.RunFrom(observer, name, SiloStages.RecordRelease, () =>
             _isNeeded ? RecordAsync(work.Stopping) : Task.CompletedTask
         );
@@ -88,7 +79,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
                 _isActive = true;
                 return Task.CompletedTask;
             },
-            stopping => _isNeeded ? Payloads.Recorder.FinishAsync(stopping) : Task.CompletedTask
+            stopping => _isNeeded ? payloads.Recorder.FinishAsync(stopping) : Task.CompletedTask
         );
     }
 
@@ -119,21 +110,19 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
 
     private static bool MayAnswer(IFeatureHost host, RaftGroupId id) =>
         host.TryFind(id, out var group)
-        && group.Descriptor.MayDecide(silo => silo == host.Silo || !host.Peers.IsGone(silo));
+        && group.Descriptor.MayDecide(name => name == host.Silo || !host.Peers.IsGone(name));
 
     private async Task CheckAtStartAsync(CancellationToken cancellationToken)
     {
-        _isNeeded =
-            IFamilyCatalog.Of(services.GetRequiredService<IRaftGroupFactory>()).IsOfCluster
-            && FindsClasses(Release, _logger);
+        _isNeeded = FindsClasses(release, logger);
         if (!_isNeeded)
         {
             return;
         }
 
         // A missing serializer destroys nothing, so a release without classes holds no state back.
-        Payloads.Begin(Check.Metadata);
-        if (Release.Kinds.Count > 0 || Release.Unlisted.ShowsOwnClasses)
+        payloads.Begin(cluster.Metadata);
+        if (release.Kinds.Count > 0 || release.Unlisted.ShowsOwnClasses)
         {
             Serializers.Gate.Close();
             Serializers.WriteGate.Close();
@@ -141,17 +130,17 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
 
         if (Serializers.Writer is { } writer)
         {
-            Require(Check.CheckClasses(writer));
+            Require(cluster.CheckClasses(writer));
         }
 
         if (!await FindGroupAsync(cancellationToken))
         {
-            var isNew = Host.Catalog is null
-                ? !await Host.FindsClusterAsync()
-                : Host.Catalog.FamilyOf(provider) is null;
+            var isNew = host.Catalog is null
+                ? !await host.FindsClusterAsync()
+                : host.Catalog.FamilyOf(Provider) is null;
             if (isNew && !_isInDoubt)
             {
-                Require(Check.CheckNewProvider(Serializers.LikelyWriter));
+                Require(cluster.CheckNewProvider(Serializers.LikelyWriter));
             }
 
             return;
@@ -162,7 +151,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         {
             Require(current);
             Open(current);
-            await Check.Selectors.PrepareAsync(current.History, cancellationToken);
+            await cluster.Selectors.PrepareAsync(current.History, cancellationToken);
             return;
         }
 
@@ -184,7 +173,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
 
     private void Open(ReleaseCheck check)
     {
-        Payloads.Learn(check.History);
+        payloads.Learn(check.History);
         Serializers.Gate.Open();
         if (check.IsKnown)
         {
@@ -196,18 +185,18 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
     // applied its own catalog again yet, and one that joins has none.
     private async Task<bool> FindGroupAsync(CancellationToken cancellationToken)
     {
-        var deadline = Deadline.After(StartLimit, Host.Time);
-        using var timeout = new CancellationTokenSource(StartLimit, Host.Time);
+        var deadline = Deadline.After(StartLimit, host.Time);
+        using var timeout = new CancellationTokenSource(StartLimit, host.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            if (Host.Catalog?.FamilyOf(provider) is null && await MayReadCatalogAsync(Host, cancellationToken))
+            if (host.Catalog?.FamilyOf(Provider) is null && await MayReadCatalogAsync(host, cancellationToken))
             {
-                await Host.ReadCatalogAsync(either.Token);
+                await host.ReadCatalogAsync(either.Token);
             }
 
-            return Host.Catalog?.FamilyOf(provider) is not null
-                && await IsKnownAsync((await Store.LocateAsync(either.Token)).Group.Id);
+            return host.Catalog?.FamilyOf(Provider) is not null
+                && await IsKnownAsync((await store.LocateAsync(either.Token)).Group.Id);
         }
         catch (Exception exception) when (IsTemporary(exception) && !cancellationToken.IsCancellationRequested)
         {
@@ -217,7 +206,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         }
 
         async Task<bool> IsKnownAsync(RaftGroupId id) =>
-            await deadline.UntilAsync(() => Host.TryFind(id, out _), PollInterval, cancellationToken);
+            await deadline.UntilAsync(() => host.TryFind(id, out _), PollInterval, cancellationToken);
     }
 
     // The limit is for the first answer. A search through the states may take longer, and each of its reads ends.
@@ -227,7 +216,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         CancellationToken cancellationToken
     )
     {
-        using var timeout = new CancellationTokenSource(limit, Host.Time);
+        using var timeout = new CancellationTokenSource(limit, host.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
@@ -236,9 +225,9 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
                 return null;
             }
 
-            var found = await Store.ReadAsync(options, either.Token);
+            var found = await store.ReadAsync(options, either.Token);
             var writer = await Serializers.PredictAsync(options, either.Token);
-            return await Check.RunAsync(
+            return await cluster.RunAsync(
                 found.History,
                 writer,
                 seesStates: options is RaftReadOptions.Linearizable,
@@ -256,9 +245,9 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
     // Asking a group whose silos have not started would only delay the start, and count as a failing call. But the
     // catalog may list members that no longer vote, as after a recovery, so a read that waits is reason enough to ask.
     private async Task<bool> MayAnswerAsync(CancellationToken cancellationToken) =>
-        Host.IsOpen
-        && Host.Catalog?.FamilyOf(provider) is not null
-        && (IsAwaited || MayAnswer(Host, (await Store.LocateAsync(cancellationToken)).Group.Id));
+        host.IsOpen
+        && host.Catalog?.FamilyOf(Provider) is not null
+        && (IsAwaited || MayAnswer(host, (await store.LocateAsync(cancellationToken)).Group.Id));
 
     private bool IsAwaited => Serializers.Gate.HasHeld || Serializers.WriteGate.HasHeld;
 
@@ -273,7 +262,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
                 or OperationCanceledException;
         LogPostponed(
             isOutage || _lastError == exception.Message ? LogLevel.Debug : LogLevel.Warning,
-            provider,
+            Provider,
             exception.Message
         );
         _lastError = exception.Message;
@@ -294,7 +283,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
                 {
                     if (Serializers.WriteGate.IsOpen)
                     {
-                        await Check.Selectors.WatchAsync(stopping);
+                        await cluster.Selectors.WatchAsync(stopping);
                     }
 
                     return;
@@ -308,25 +297,25 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
             catch (Exception exception)
             {
                 Stop(
-                    $"The state classes of '{provider}' could not be compared with those of earlier releases: "
+                    $"The state classes of '{Provider}' could not be compared with those of earlier releases: "
                         + $"{exception}"
                 );
                 return;
             }
 
-            await Task.Delay(pause, Host.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(pause, host.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     private async Task<bool> TryRecordAsync(CancellationToken stopping)
     {
         const RaftReadOptions Current = RaftReadOptions.Linearizable;
-        var found = await Store.ReadAsync(Current, stopping);
+        var found = await store.ReadAsync(Current, stopping);
         var writer = await Serializers.PredictAsync(Current, stopping);
         var history = found.Version is null
-            ? await Check.SampleFormerSerializersAsync(writer, stopping)
+            ? await cluster.SampleFormerSerializersAsync(writer, stopping)
             : found.History;
-        var check = await Check.RunAsync(history, writer, seesStates: true, stopping);
+        var check = await cluster.RunAsync(history, writer, seesStates: true, stopping);
         if (check.Refusal is { } refusal)
         {
             Stop(Explain(refusal));
@@ -336,22 +325,22 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         Open(check);
         if (!ReferenceEquals(check.History, found.History))
         {
-            if (!await Store.TryReplaceAsync(found, check.History, stopping))
+            if (!await store.TryReplaceAsync(found, check.History, stopping))
             {
                 return false;
             }
 
-            check.Remarks.ForEach(remark => LogRemark(provider, remark));
+            check.Remarks.ForEach(remark => LogRemark(Provider, remark));
         }
 
-        await Check.Selectors.AnnounceAsync(check.History, stopping);
+        await cluster.Selectors.AnnounceAsync(check.History, stopping);
         Serializers.WriteGate.Open();
-        await Check.AnnounceStoredKindsAsync(stopping);
+        await cluster.AnnounceStoredKindsAsync(stopping);
         return true;
     }
 
     private string Explain(string refusal) =>
-        $"This release would lose or misread states of the Raft grain storage '{provider}', so the silo does not "
+        $"This release would lose or misread states of the Raft grain storage '{Provider}', so the silo does not "
         + $"run. No state was changed.{Environment.NewLine}{refusal}";
 
     private void Stop(string reason)
@@ -359,7 +348,7 @@ internal sealed partial class ReleaseGuard(string provider, IServiceProvider ser
         Serializers.Gate.Refuse(reason);
         Serializers.WriteGate.Refuse(reason);
         LogStopping(reason);
-        services.GetService<IHostApplicationLifetime>()?.StopApplication();
+        silo.Stop();
     }
 
     [LoggerMessage(1, LogLevel.Critical, "{Reason}")]

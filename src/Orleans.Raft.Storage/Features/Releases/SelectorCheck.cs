@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Cluster;
 using Orleans.Raft.Hosting;
@@ -29,7 +28,15 @@ namespace Orleans.Raft.Storage.Releases;
 /// other code stores its hash, and writes no state until each active silo has confirmed the dispute.
 /// </para>
 /// </remarks>
-internal sealed partial class SelectorCheck(string provider, IServiceProvider services)
+internal sealed partial class SelectorCheck(
+    Release release,
+    LocalIndexes indexes,
+    IndexGroups groups,
+    IRaftIndexManagement management,
+    HistoryStore store,
+    IFeatureHost host,
+    ILogger logger
+)
 {
     // The hash of the code that has filled an index whose entries could not be compared. No silo has it.
     private const string Unknown = "unknown";
@@ -40,13 +47,11 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     private static readonly TimeSpan QueryLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    private readonly ILogger _logger = services.GetRequiredService<ILogger<ReleaseGuard>>();
     private readonly HashSet<LocalIndex> _verified = [];
 
     /// <summary>Each index, as its id and the hash of its code.</summary>
     public Dictionary<LocalIndex, string> Codes =>
-        field ??= services
-            .GetRequiredKeyedService<LocalIndexes>(provider)
+        field ??= indexes
             .All.Where(static one => !one.Stored.IsOfWriteTime)
             .ToDictionary(
                 static one => one,
@@ -55,12 +60,6 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
     private Dictionary<ulong, Dispute> Disputes =>
         LazyInitializer.EnsureInitialized(ref field, () => Codes.ToDictionary(static one => one.Key.Id, DisputeOf));
-
-    private IFeatureHost Host => field ??= services.GetRequiredService<IFeatureHost>();
-
-    private IndexGroups Groups => field ??= services.GetRequiredKeyedService<IndexGroups>(provider);
-
-    private HistoryStore Store => field ??= new(services.GetRequiredKeyedService<GroupRouter>(provider));
 
     /// <summary>Whether a history has other code for one of the indexes.</summary>
     public bool HasChanged(ReleaseHistory history) => ChangedIn(history).Any();
@@ -149,7 +148,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     public Task WatchAsync(CancellationToken stopping) =>
         Task.WhenAll(
             Disputes.Values.Select(dispute =>
-                RoundLoop.RunAsync(Interval, Host.Time, token => LookAsync(dispute, token), OnPostponed, stopping)
+                RoundLoop.RunAsync(Interval, host.Time, token => LookAsync(dispute, token), OnPostponed, stopping)
             )
         );
 
@@ -165,7 +164,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
         var comparing = CompareSoonAsync(dispute);
         comparing.Ignore();
-        await comparing.CompletesWithinAsync(QueryLimit, Host.Time, cancellationToken);
+        await comparing.CompletesWithinAsync(QueryLimit, host.Time, cancellationToken);
         cancellationToken.ThrowIfCancellationRequested();
         if (!comparing.IsCompleted)
         {
@@ -184,7 +183,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         return found.Incomplete;
 
         RaftIndexNotReadyException NotReady(string reason) =>
-            new($"Index {index} of '{provider}' is not ready, because its selectors may have changed. {reason}");
+            new($"Index {index} of '{release.Provider}' is not ready, because its selectors may have changed. {reason}");
     }
 
     private static string[] OthersThan(string code, string[] known) =>
@@ -206,10 +205,9 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
     private Dispute DisputeOf(KeyValuePair<LocalIndex, string> own)
     {
-        var serializers = services.GetRequiredKeyedService<StateSerializers>(provider);
-        var keys = new StoredKeys(own.Key, Groups, serializers, () => LogVerifying(provider, own.Key.Stored.Name));
-        var retention = services.GetRequiredKeyedService<Release>(provider).Options.ChangeRetention;
-        return new(own.Key, own.Value, keys, new(own.Key, own.Value, Groups, keys, retention));
+        var keys = new StoredKeys(own.Key, groups, release.Serializers, () => LogVerifying(release.Provider, own.Key.Stored.Name));
+        var retention = release.Options.ChangeRetention;
+        return new(own.Key, own.Value, keys, new(own.Key, own.Value, groups, keys, retention));
     }
 
     private IEnumerable<LocalIndex> ChangedIn(ReleaseHistory history) =>
@@ -222,7 +220,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     {
         try
         {
-            await Host.Peers.ReadMembersAsync(cancellationToken);
+            await host.Peers.ReadMembersAsync(cancellationToken);
         }
         catch (Exception exception) when (exception is not OperationCanceledException)
         {
@@ -233,19 +231,19 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         }
 
         var silos =
-            from member in Host.Peers.Members
-            where member.Key != Host.Silo && Serves(member.Value)
+            from member in host.Peers.Members
+            where member.Key != host.Silo && Serves(member.Value)
             select member.Key;
         var request = new PeerRequest
         {
             Index = new()
             {
-                Provider = provider,
+                Provider = release.Provider,
                 Id = index.Id,
                 IsDisputed = true,
             },
         };
-        return await Host
+        return await host
             .Peers.AskAllAsync(silos.Order(StringComparer.Ordinal), request, static answer =>
                 answer.HasDeclaresIndex ? answer.DeclaresIndex : default(bool?)
             )
@@ -254,7 +252,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
     private IEnumerable<string> InUse(ReleaseHistory history) =>
         from other in history.Releases ?? []
-        where other.Silos.Any(silo => silo != Host.Silo && !Host.Peers.IsGone(silo))
+        where other.Silos.Any(silo => silo != host.Silo && !host.Peers.IsGone(silo))
         from code in other.Selectors ?? []
         select code;
 
@@ -312,8 +310,8 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     private async Task<ReleaseHistory?> ReadDisputeAsync(Dispute dispute, CancellationToken cancellationToken)
     {
         // A silo that was not active when it read the history may not be told of the next dispute.
-        var notices = Serves(Host.Peers.Members.GetValueOrDefault(Host.Silo)) ? dispute.Notices : 0;
-        var history = (await Store.ReadAsync(RaftReadOptions.Linearizable, cancellationToken)).History;
+        var notices = Serves(host.Peers.Members.GetValueOrDefault(host.Silo)) ? dispute.Notices : 0;
+        var history = (await store.ReadAsync(RaftReadOptions.Linearizable, cancellationToken)).History;
         var known = history.Selectors ?? [];
         if (OthersThan(dispute.Code, known) is not [])
         {
@@ -337,7 +335,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
             // A comparison that is still running could leave another cursor.
             await ((Task)dispute.Last).WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             dispute.Comparison.Forget();
-            await Groups.DropHelpersAsync(dispute.Index.Stored, stopping);
+            await groups.DropHelpersAsync(dispute.Index.Stored, stopping);
             dispute.NeedsCleanup = false;
         }
     }
@@ -351,7 +349,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
 
         if (!ReferenceEquals(Share(history), history))
         {
-            await Store.ChangeAsync(Share, stopping);
+            await store.ChangeAsync(Share, stopping);
         }
 
         ReleaseHistory Share(ReleaseHistory now) =>
@@ -368,25 +366,23 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
         }
 
         // A silo that has just started may look as if it were gone.
-        await Host.Peers.ReadMembersAsync(stopping);
+        await host.Peers.ReadMembersAsync(stopping);
         if (others.Intersect(InUse(history)).Any())
         {
             return false;
         }
 
         // While a group is down, each attempt would read all states of the groups before it, and then fail.
-        await Groups.ReadDefinitionsAsync(stopping);
+        await groups.ReadDefinitionsAsync(stopping);
 
         var index = dispute.Index.Stored;
         if (await dispute.Keys.FindDifferentAsync(stopping) is { } grain)
         {
-            await services
-                .GetRequiredKeyedService<IRaftIndexManagement>(provider)
-                .RebuildAsync(index.Name, index.Version, stopping);
-            LogRebuilding(provider, index.Name, grain);
+            await management.RebuildAsync(index.Name, index.Version, stopping);
+            LogRebuilding(release.Provider, index.Name, grain);
         }
 
-        await Store.ChangeAsync(
+        await store.ChangeAsync(
             now =>
                 now with
                 {
@@ -401,7 +397,7 @@ internal sealed partial class SelectorCheck(string provider, IServiceProvider se
     }
 
     private void OnPostponed(Exception exception) =>
-        LogPostponed(IsOutage(exception) ? LogLevel.Debug : LogLevel.Warning, exception, provider);
+        LogPostponed(IsOutage(exception) ? LogLevel.Debug : LogLevel.Warning, exception, release.Provider);
 
     [LoggerMessage(
         9,

@@ -1,7 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
-using Orleans.Metadata;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
@@ -17,15 +13,10 @@ namespace Orleans.Raft.Storage.Releases;
 /// written its states. A silo that lacks one of them searches all states once. It is refused if one needs that
 /// serializer, and otherwise removes the entries. Orleans' binary serializer is always available, and has no entries.
 /// </remarks>
-internal sealed class SerializerCheck(Release release, IServiceProvider services)
+/// <param name="release">The release.</param>
+/// <param name="grainTypes">All grain types of this silo, also Orleans' own.</param>
+internal sealed class SerializerCheck(Release release, IReadOnlySet<string> grainTypes)
 {
-    private HashSet<string> GrainTypes =>
-        field ??= [
-            .. from grain in services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []
-            where !grain.IsAbstract
-            select $"{services.GetRequiredService<GrainTypeResolver>().GetGrainType(grain)}",
-        ];
-
     /// <summary>
     /// The name by which the loss of the states of a grain type is accepted that a serializer has written.
     /// </summary>
@@ -39,7 +30,7 @@ internal sealed class SerializerCheck(Release release, IServiceProvider services
             history.AllWriters.Concat(
                 from serializer in used
                 where serializer != SerializerId.Binary && !serializer.IsNone
-                from type in GrainTypes
+                from type in grainTypes
                 select new StateWriter(type, serializer.Value)
             )
         );
@@ -61,7 +52,7 @@ internal sealed class SerializerCheck(Release release, IServiceProvider services
 
         var missing = check
             .History.AllWriters.Where(one =>
-                GrainTypes.Contains(one.GrainType) && release.Serializers.Find(new(one.Serializer)) is null
+                grainTypes.Contains(one.GrainType) && release.Serializers.Find(new(one.Serializer)) is null
             )
             .ToArray();
         foreach (var serializer in missing.Select(static one => new SerializerId(one.Serializer)).Distinct())
@@ -80,7 +71,7 @@ internal sealed class SerializerCheck(Release release, IServiceProvider services
     private static string ClassOf(RaftStateId state) => $"{GrainClasses.DefinitionOf(state.GrainId.Type)}";
 
     private bool IsNeeded(RaftStateId state, SerializerId serializer) =>
-        GrainTypes.Contains(ClassOf(state))
+        grainTypes.Contains(ClassOf(state))
         && !release.Options.AcceptStateLoss.Contains(IdOf(ClassOf(state), serializer));
 
     private static string Explain(RaftStateId state, SerializerId serializer) =>

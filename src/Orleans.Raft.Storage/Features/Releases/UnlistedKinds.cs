@@ -1,11 +1,8 @@
 using System.Collections.Concurrent;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
-using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
-using Orleans.Serialization;
 using Orleans.Serialization.TypeSystem;
-using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Releases;
 
@@ -31,13 +28,15 @@ internal sealed record GuardedProvider(string Name)
 /// argument of a collection that a constructor names. The values have no tags and can't be listed, so a release that
 /// would misread any value of a kind does not start.
 /// </remarks>
-/// <param name="release">The release.</param>
-/// <param name="grains">The application's grain classes by their types.</param>
-/// <param name="services">The silo's services.</param>
+/// <param name="grains">The application's grain classes by their types; none if another provider guards them.</param>
+/// <param name="types">Finds the classes that events name.</param>
+/// <param name="binary">The serializer of events.</param>
+/// <param name="findJournal">Finds the serializer of journals; null if the silo has none.</param>
 internal sealed class UnlistedKinds(
-    Release release,
     IReadOnlyDictionary<GrainType, Type> grains,
-    IServiceProvider services
+    TypeConverter types,
+    KindSerializer binary,
+    Func<KindSerializer?> findJournal
 )
 {
     /// <summary>Stands for the grain type in the kind of an event.</summary>
@@ -57,23 +56,7 @@ internal sealed class UnlistedKinds(
     /// <summary>Whether one of those has a class of the application, and not only types such as numbers.</summary>
     public bool ShowsOwnClasses => Shown.Any(static one => HasOwnClass(one.Stored));
 
-    private KindSerializer Binary =>
-        field ??= new(
-            SerializerId.Binary,
-            Contract.Of(
-                new OrleansGrainStorageSerializer(services.GetRequiredService<Serializer>()),
-                release.Shapes,
-                services
-            )!
-        );
-
-    private KindSerializer? Journal =>
-        field ??= services.GetService<JournalFormat>() switch
-        {
-            null => null,
-            { Json: { } json } => new(SerializerId.SystemTextJson, SystemTextJsonContract.Of(json, release.Shapes)),
-            _ => Binary,
-        };
+    private KindSerializer? Journal => field ??= findJournal();
 
     /// <summary>
     /// The kind of a name in serialized events, which a renamed class keeps as its alias. Null if this silo lacks the
@@ -86,10 +69,10 @@ internal sealed class UnlistedKinds(
             return kind;
         }
 
-        var type = EventReader.TryResolve(services.GetRequiredService<TypeConverter>(), name);
+        var type = EventReader.TryResolve(types, name);
         if (type is not null && HasOwnClass(type))
         {
-            kind = Create(Events, $"{OpenedKinds.Mark}{name}", type, Binary);
+            kind = Create(Events, $"{OpenedKinds.Mark}{name}", type, binary);
         }
 
         if (_events.Count < MaxNames)
@@ -157,11 +140,6 @@ internal sealed class UnlistedKinds(
 
     private IEnumerable<DeclaredKind> FindShown()
     {
-        if (GuardedProvider.FirstOf(services) is { } first && first != release.Provider)
-        {
-            return [];
-        }
-
         var journaled = grains
             .Where(static one => DeclaredStates.HasJournal(one.Value))
             .SelectMany(static one => JournaledBy(one.Key, one.Value));

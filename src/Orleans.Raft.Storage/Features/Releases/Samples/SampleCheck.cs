@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Records;
@@ -14,7 +13,7 @@ namespace Orleans.Raft.Storage.Releases;
 /// Nothing is known of a serializer of the application. So each release leaves a <see cref="ClassSample"/>, and later
 /// ones read it with their own classes. 0.6.0 has done that for all serializers, and its samples are judged once.
 /// </remarks>
-internal sealed partial class SampleCheck(Release release, IServiceProvider services)
+internal sealed partial class SampleCheck(Release release, TimeProvider time, ILogger logger)
 {
     private const int MaxShownProblems = 5;
 
@@ -224,12 +223,12 @@ internal sealed partial class SampleCheck(Release release, IServiceProvider serv
         where T : class
     {
         var running = Task.Run(work);
-        if (await running.CompletesWithinAsync(ClassLimit, SiloTime.Of(services), CancellationToken.None))
+        if (await running.CompletesWithinAsync(ClassLimit, time, CancellationToken.None))
         {
             return await running;
         }
 
-        LogTooSlow(services.GetRequiredService<ILogger<ReleaseGuard>>(), release.Provider, state, ClassLimit);
+        LogTooSlow(logger, release.Provider, state, ClassLimit);
         return null;
     }
 
