@@ -558,7 +558,17 @@ public sealed class LayoutTests
             "new() { V = [1] }",
             Hooked("[0] List<int> V {;} HashSet<int> _all;", "_all = [.. V]")
         ),
-        Private("cache that a query fills", "---", "public object Use() => (_p ??= [.. V]).Contains(1);"),
+        Private("cache for a lookup", "+++", "public bool Use() => (_p ??= [.. V]).Contains(1);"),
+        Private(
+            "cache for a lookup that is reset",
+            "+++",
+            "public bool Use(int n = 1) => (_p ??= V.Select(v => v + 1).ToList()).Contains(n); "
+                + "public void Add(int n) { V.Add(n); _p = null; }"
+        ),
+        Private("cache that is handed out", ".--", "public List<int> P => _p ??= [.. V]; public void Use() { }"),
+        Private("cache that is added to", ".--", "public bool Use() { (_p ??= [.. V]).Add(5); return true; }"),
+        Private("cache of an argument", ".--", "public bool Use(int n = 5) => (_p ??= [n, .. V]).Contains(1);"),
+        Private("cache of chance", ".--", "public bool Use() => (_p ??= [Random.Shared.Next(), .. V]).Contains(1);"),
         Private(
             "field behind an ignored property",
             "+++",

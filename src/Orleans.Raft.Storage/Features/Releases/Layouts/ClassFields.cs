@@ -69,7 +69,7 @@ internal sealed class ClassFields
         var unstored = fields
             .Where(one => !touched.Contains(one) && StateComparison.IsOfApplication(type) && !IsConstant(one, varying))
             .ToList();
-        Temporary = [.. unstored.Where(one => !hooked.Contains(one) && IsTemporary(one))];
+        Temporary = [.. unstored.Where(one => !hooked.Contains(one) && IsTemporary(one, touched))];
         Upgraded = [.. hooked.Except(unstored)];
         Filled.UnionWith(unstored.Where(hooked.Contains));
         Lost =
@@ -91,7 +91,7 @@ internal sealed class ClassFields
     /// <summary>The fields in which a setter or a hook may replace a zero or a null during a read.</summary>
     public HashSet<FieldInfo> Filled { get; } = [];
 
-    /// <summary>The private fields behind ignored properties.</summary>
+    /// <summary>The private fields behind ignored properties, and each <see cref="LookupCache"/>.</summary>
     public FieldInfo[] Temporary { get; }
 
     public FieldInfo[] Lost { get; }
@@ -111,7 +111,7 @@ internal sealed class ClassFields
         && (instruction.Code != OpCodes.Ldfld || !SimpleValues.IsSimple(Nullable.GetUnderlyingType(type) ?? type));
 
     // An attribute of the field itself may be meant to store it, as with another serializer.
-    private static bool IsTemporary(FieldInfo field)
+    private static bool IsTemporary(FieldInfo field, HashSet<FieldInfo> stored)
     {
         var isMarked = field.CustomAttributes.Any(static one =>
             one.AttributeType.Namespace != typeof(CompilerGeneratedAttribute).Namespace
@@ -121,7 +121,7 @@ internal sealed class ClassFields
             return false;
         }
 
-        return IsBehindIgnoredProperty(field);
+        return IsBehindIgnoredProperty(field) || LookupCache.Is(field, stored);
     }
 
     private static bool IsBehindIgnoredProperty(FieldInfo field) =>

@@ -109,7 +109,8 @@ internal sealed class InitialValues(
         }
     }
 
-    private static bool IsSource(Instruction instruction) =>
+    /// <summary>Whether an instruction asks the clock, chance or the environment.</summary>
+    public static bool IsSource(Instruction instruction) =>
         instruction.Operand is MethodBase { DeclaringType: { } owner } method
         && (
             Sources.Contains(owner.Name)
