@@ -4,9 +4,12 @@ using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Journaling;
 using Orleans.Journaling.Json;
+using Orleans.Providers;
+using Orleans.Providers.Streams.Common;
 using Orleans.Raft.Hosting;
 using Orleans.Raft.Storage.Releases;
 using Orleans.Raft.Storage.States;
+using Orleans.Raft.Storage.Streams;
 using Orleans.Runtime;
 using Orleans.Serialization.TypeSystem;
 using Orleans.Streams;
@@ -45,6 +48,21 @@ public sealed class StoredClassTests(StoredClassTests.Shared shared) : IClassFix
         await gateway.PublishAsync(StreamId.Create("debits", "ann"), new EventPayload(1, default, events).Encode());
 
         Assert.Contains($"{typeof(Debit)}.Cents", await RefusalIfStoredAsAsync(typeof(Debit), key: "0:7"));
+    }
+
+    [Fact]
+    public async Task The_class_of_an_event_that_0_7_0_has_left_in_a_queue_is_recorded_by_the_next_agent()
+    {
+        var events = Services.GetRequiredService<Serialization.Serializer>().SerializeToArray<object[]>([new Bonus()]);
+        var payload = new EventPayload(1, default, events).Encode();
+        var queues = Services.GetRequiredKeyedService<StreamQueues>("events");
+        await queues.PublishAsync(StreamId.Create("bonuses", "ann"), payload, CancellationToken.None);
+
+        var agents = (IControllable)Services.GetRequiredKeyedService<IStreamProvider>("events");
+        await agents.ExecuteCommand((int)PersistentStreamProviderCommand.StopAgents, null);
+        await agents.ExecuteCommand((int)PersistentStreamProviderCommand.StartAgents, null);
+
+        Assert.Contains($"{typeof(Bonus)}.Cents", await RefusalIfStoredAsAsync(typeof(Bonus), key: "0:7"));
     }
 
     [Fact]
@@ -229,6 +247,13 @@ public sealed class Credit
 
 [GenerateSerializer]
 public sealed class Debit
+{
+    [Id(0)]
+    public int Cents { get; set; }
+}
+
+[GenerateSerializer]
+public sealed class Bonus
 {
     [Id(0)]
     public int Cents { get; set; }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Raft.Replication;
+using Orleans.Raft.Storage.Rows;
 using Orleans.Streams;
 
 namespace Orleans.Raft.Storage.Streams;
@@ -25,6 +26,9 @@ internal sealed partial class QueueReader(
 
     // Checkpoints that carry more streams are too large to be taken often.
     private const int MaxSentIfUrgent = 200;
+
+    // A new agent looks for the classes in so much of its queue, and of its dead letters.
+    private const int RecordedBytes = 1 << 20;
 
     // While the queue is filling up, since producers may have to wait for a checkpoint.
     private static readonly TimeSpan UrgentInterval = TimeSpan.FromMilliseconds(40);
@@ -118,6 +122,7 @@ internal sealed partial class QueueReader(
                 if (provider.Classes is { } classes)
                 {
                     await classes.PassAsync(cancellationToken);
+                    RecordStoredEvents(classes);
                 }
 
                 _hasCaughtUp = true;
@@ -129,6 +134,16 @@ internal sealed partial class QueueReader(
         }
 
         return _hasCaughtUp && provider.IsOpen && !cancellationToken.IsCancellationRequested;
+    }
+
+    // Silos of 0.7.0 have recorded no classes, and their events may wait beyond the next deployment.
+    private void RecordStoredEvents(IStoredClasses classes)
+    {
+        KeyRange[] ranges = [new(queue.Keys.Entry(0), queue.Keys.Entry(long.MaxValue)), queue.Keys.AllLetterEntries];
+        foreach (var entry in ranges.SelectMany(range => queue.Local.ReadFirstEntries(range, RecordedBytes)))
+        {
+            classes.RecordEvents(EventPayload.Decode(entry.Payload).Events);
+        }
     }
 
     private List<IBatchContainer> Read()

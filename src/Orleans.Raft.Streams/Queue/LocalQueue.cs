@@ -36,6 +36,21 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
             ? (QueueKeys.NumberOf(row.Key), QueueEntry.Decode(row.Value))
             : null;
 
+    /// <summary>The first entries of the queue or of its dead letters, until they have a number of bytes.</summary>
+    public List<QueueEntry> ReadFirstEntries(KeyRange range, int bytes) =>
+        Read((range, bytes), static (rows, asked) =>
+        {
+            var entries = new List<QueueEntry>();
+            var rest = asked.bytes;
+            foreach (var row in rows.Scan(asked.range.From, asked.range.To).TakeWhile(_ => rest > 0))
+            {
+                entries.Add(QueueEntry.Decode(row.Value));
+                rest -= row.Value.Length;
+            }
+
+            return entries;
+        });
+
     public LaggingStreamRow[] ReadHeld() =>
         Array.ConvertAll(Scan(keys.AllHeld, int.MaxValue), static row => LaggingStreamRow.Decode(row.Value));
 
