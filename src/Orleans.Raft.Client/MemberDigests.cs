@@ -15,7 +15,7 @@ namespace Orleans.Raft;
 /// <remarks>
 /// <para>
 /// Orleans' binary format has numbers for members, and no names. If a class is a record in the client and not in the
-/// silos, <c>Cents = 500</c> arrives as 0 without an error. An external client has no start that the silos could refuse.
+/// silos, <c>Cents = 500</c> arrives as 0 without an error. The silos can't refuse the start of a client.
 /// </para>
 /// <para>
 /// So the sender deserializes the bytes with its own classes. For each path such as <c>.Lines[].Cents</c>, it sends a

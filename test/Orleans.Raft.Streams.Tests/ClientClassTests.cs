@@ -36,12 +36,12 @@ public sealed class ClientClassTests(ClientClassTests.Scene scene) : IClassFixtu
     [Fact]
     public async Task An_event_of_the_client_that_the_silo_would_misread_is_a_failing_delivery()
     {
-        var received = await SubscribeAsync<Paid>(InSilo, StreamId.Create("from-client", "ann"));
-        var ofSameClass = await SubscribeAsync<PaidRecord>(Client, StreamId.Create("from-client", "ann"));
+        var received = await SubscribeAsync<Repaid>(InSilo, StreamId.Create("from-client", "ann"));
+        var ofSameClass = await SubscribeAsync<RepaidOtherId>(Client, StreamId.Create("from-client", "ann"));
 
-        await StreamOf<PaidRecord>(Client, "from-client").OnNextAsync(new() { Cents = 500 });
+        await StreamOf<RepaidOtherId>(Client, "from-client").OnNextAsync(new() { Cents = 500 });
 
-        Assert.Contains($"{typeof(Paid)}.Cents would get another value", await ErrorOfAsync("from-client"));
+        Assert.Contains($"{typeof(Repaid)}.Cents would get another value", await ErrorOfAsync("from-client"));
         Assert.False(received.TryRead(out _));
         Assert.Equal(500, (await NextAsync(ofSameClass)).Cents);
     }
@@ -52,7 +52,15 @@ public sealed class ClientClassTests(ClientClassTests.Scene scene) : IClassFixtu
         var inClient = await SubscribeAsync<SentLater>(Client, StreamId.Create("both", "ann"));
         var inSilo = await SubscribeAsync<Sent>(InSilo, StreamId.Create("both", "ann"));
 
-        await StreamOf<Sent>(InSilo, "both").OnNextAsync(new() { Grams = 500, Town = "Oslo", Note = "fragile" });
+        await StreamOf<Sent>(InSilo, "both")
+            .OnNextAsync(
+                new()
+                {
+                    Grams = 500,
+                    Town = "Oslo",
+                    Note = "fragile",
+                }
+            );
         await StreamOf<SentLater>(Client, "both").OnNextAsync(new() { Grams = 7, City = "Rome" });
 
         Assert.Equal("Oslo", (await NextAsync(inClient)).City);
@@ -148,6 +156,7 @@ public sealed class ClientClassTests(ClientClassTests.Scene scene) : IClassFixtu
                     .Services.PostConfigure<TypeManifestOptions>(static types =>
                     {
                         types.WellKnownTypeAliases["paid"] = typeof(PaidRecord);
+                        types.WellKnownTypeAliases["repaid"] = typeof(RepaidOtherId);
                         types.WellKnownTypeAliases["sent"] = typeof(SentLater);
                     })
             );
@@ -190,6 +199,20 @@ public sealed record PaidRecord
 {
     [Id(0)]
     public int Cents { get; init; }
+}
+
+[GenerateSerializer, Alias("repaid")]
+public sealed class Repaid
+{
+    [Id(0)]
+    public int Cents { get; set; }
+}
+
+[GenerateSerializer]
+public sealed class RepaidOtherId
+{
+    [Id(1)]
+    public int Cents { get; set; }
 }
 
 [GenerateSerializer, Alias("sent")]

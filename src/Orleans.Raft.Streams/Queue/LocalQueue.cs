@@ -37,8 +37,7 @@ internal sealed class LocalQueue(QueueKeys keys, Func<IStateReader?> rowsOf)
             : null;
 
     /// <summary>The first entries of the queue or of its dead letters, until they have a number of bytes.</summary>
-    public List<QueueEntry> ReadFirstEntries(KeyRange range, int bytes) =>
-        Read((range, bytes), static (rows, asked) =>
+    public List<QueueEntry> ReadFirstEntries(KeyRange range, int bytes) => Read((range, bytes), static (rows, asked) =>
         {
             var entries = new List<QueueEntry>();
             var rest = asked.bytes;

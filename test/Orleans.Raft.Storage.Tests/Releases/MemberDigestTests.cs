@@ -18,7 +18,7 @@ public sealed class MemberDigestTests
     private static readonly Case[] Cases =
     [
         new("class to record", "Cents", Paid, Cents, Cents.Replace("class", "record")),
-        new("id forgotten", "Cents", Paid, Cents, "[G] class S { public int Cents {;} }"),
+        new("id forgotten", "Cents", Paid, Cents, "[G] class S { [1] int N {;} public int Cents {;} }"),
         new("unsigned", "Cents", Paid, Cents, Cents.Replace("int", "uint")),
         new(
             "nested ids swapped",
@@ -30,7 +30,13 @@ public sealed class MemberDigestTests
         new("enum value inserted", "V", "new() { V = E.B }", Stage + "{ A, B }", Stage + "{ A, X, B }"),
         new("enum value unknown", "V", "new() { V = E.X }", Stage + "{ A, X, B }", Stage + "{ A, B }"),
         new("enum value renamed", null, "new() { V = E.B }", Stage + "{ A, B }", Stage + "{ A, X, C }"),
-        new("member of one subclass", null, "new() { V = [new A(), new B { N = 1 }] }", Shapes + "[1] int N {;} }", Shapes + "}"),
+        new(
+            "member of one subclass",
+            null,
+            "new() { V = [new A(), new B { N = 1 }] }",
+            Shapes + "[1] int N {;} }",
+            Shapes + "}"
+        ),
         new("member that is not stored", null, Paid, Stamped, Stamped),
         new("member set aside", null, Paid, Cents, "[G] class S { [0] int OldCents {;} [1] decimal Cents {;} }"),
         new(
@@ -44,7 +50,9 @@ public sealed class MemberDigestTests
     ];
 
     private static readonly Lazy<CompiledRelease> Sender = new(static () =>
-        new(Cases.Select(static one => $"{one.Sent} public static class T {{ public static S Make() => {one.Value}; }}"))
+        new(
+            Cases.Select(static one => $"{one.Sent} public static class T {{ public static S Make() => {one.Value}; }}")
+        )
     );
 
     private static readonly Lazy<CompiledRelease> Receiver = new(static () =>

@@ -15,12 +15,9 @@ namespace Orleans.Raft.Storage.Releases;
 /// them once it is active, or at least before it delivers an event or reads a journal, and stops if its release is
 /// refused.
 /// </remarks>
-internal sealed partial class CatalogGuard(
-    Release release,
-    IFeatureHost host,
-    GuardedSilo silo,
-    ILogger logger
-) : IStoredClasses, ILifecycleParticipant<ISiloLifecycle>
+internal sealed partial class CatalogGuard(Release release, IFeatureHost host, GuardedSilo silo, ILogger logger)
+    : IStoredClasses,
+        ILifecycleParticipant<ISiloLifecycle>
 {
     private readonly KindMetadataStore _metadata = new(host);
     private readonly Lock _lock = new();
@@ -35,11 +32,8 @@ internal sealed partial class CatalogGuard(
     /// <inheritdoc/>
     public void Participate(ISiloLifecycle observer)
     {
-        observer.Subscribe(
-            nameof(CatalogGuard),
-            SiloStages.CheckRelease,
-            silo.Quiet(CheckAtStartAsync),
-            stopping => _isNeeded ? Recorder.FinishAsync(stopping) : Task.CompletedTask
+        observer.Subscribe(nameof(CatalogGuard), SiloStages.CheckRelease, silo.Quiet(CheckAtStartAsync), stopping =>
+            _isNeeded ? Recorder.FinishAsync(stopping) : Task.CompletedTask
         );
         observer.Subscribe(nameof(CatalogGuard), ServiceLifecycleStage.Active, starting =>
         {

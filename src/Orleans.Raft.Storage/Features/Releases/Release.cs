@@ -106,8 +106,7 @@ internal sealed class Release(
         field ??= new(this, SiloTime.Of(services), services.GetRequiredService<ILogger<ReleaseGuard>>());
 
     /// <summary>The check for missing serializers, which also covers the states that no class shows.</summary>
-    public SerializerCheck Writers =>
-        field ??= new(this, AllClasses.Select(one => $"{GrainTypeOf(one)}").ToHashSet());
+    public SerializerCheck Writers => field ??= new(this, AllClasses.Select(one => $"{GrainTypeOf(one)}").ToHashSet());
 
     private IEnumerable<Type> AllClasses =>
         (services.GetService<IOptions<GrainTypeOptions>>()?.Value.Classes ?? []).Where(static one => !one.IsAbstract);

@@ -183,7 +183,9 @@ internal sealed partial class SelectorCheck(
         return found.Incomplete;
 
         RaftIndexNotReadyException NotReady(string reason) =>
-            new($"Index {index} of '{release.Provider}' is not ready, because its selectors may have changed. {reason}");
+            new(
+                $"Index {index} of '{release.Provider}' is not ready, because its selectors may have changed. {reason}"
+            );
     }
 
     private static string[] OthersThan(string code, string[] known) =>
@@ -205,7 +207,9 @@ internal sealed partial class SelectorCheck(
 
     private Dispute DisputeOf(KeyValuePair<LocalIndex, string> own)
     {
-        var keys = new StoredKeys(own.Key, groups, release.Serializers, () => LogVerifying(release.Provider, own.Key.Stored.Name));
+        var keys = new StoredKeys(own.Key, groups, release.Serializers, () =>
+            LogVerifying(release.Provider, own.Key.Stored.Name)
+        );
         var retention = release.Options.ChangeRetention;
         return new(own.Key, own.Value, keys, new(own.Key, own.Value, groups, keys, retention));
     }

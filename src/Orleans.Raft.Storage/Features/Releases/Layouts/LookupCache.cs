@@ -10,13 +10,20 @@ namespace Orleans.Raft.Storage.Releases;
 /// (docs/safety/states.md#written-values).
 /// </summary>
 /// <remarks>
-/// An example is <c>bool Has(string name) => (_names ??= [.. Names]).Contains(name)</c>. Each method that uses the field
-/// must either set it to null, or have this form: it fills the field from nothing but stored members, and then only looks
-/// something up. So no caller can put data into it, and no serializer gets hold of it.
+/// An example is <c>bool Has(string name) => (_names ??= [.. Names]).Contains(name)</c>. Each method that uses the
+/// field must either set it to null, or have this form: it fills the field from nothing but stored members, and then
+/// only looks something up. So no caller can put data into it, and no serializer gets hold of it.
 /// </remarks>
 internal static class LookupCache
 {
-    private static readonly string[] Lookups = ["Contains", "ContainsKey", "TryGetValue", "GetValueOrDefault", "get_Item"];
+    private static readonly string[] Lookups =
+    [
+        "Contains",
+        "ContainsKey",
+        "TryGetValue",
+        "GetValueOrDefault",
+        "get_Item",
+    ];
 
     /// <summary>Whether a field is one, in a class that stores some other fields.</summary>
     public static bool Is(FieldInfo field, HashSet<FieldInfo> stored)
@@ -53,7 +60,7 @@ internal static class LookupCache
         return isFilled;
     }
 
-    // Lambdas and async methods have nested classes. The members that the compiler gives a record only copy and compare.
+    // Lambdas and async methods have nested classes. What the compiler gives a record only copies and compares.
     private static IEnumerable<MethodBase> MethodsOf(Type owner) =>
         owner
             .GetMembers(StateComparison.Own | BindingFlags.Static)
