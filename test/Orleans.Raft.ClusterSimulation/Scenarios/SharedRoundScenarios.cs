@@ -20,6 +20,45 @@ internal static class SharedRoundScenarios
     public static Task Spare_followers_of_five_get_runs_and_delay_nothing(World world) => RunsAsync(world, factor: 5);
 
     [Scenario(Seeds = 1)]
+    public static async Task A_busy_group_has_one_entry_open_unless_its_states_are_large_or_its_followers_far(
+        World world
+    )
+    {
+        Assert.InRange(await CountOpenEntriesAsync(Millis(0.8), bytes: 0), 0.5, 1);
+        Assert.InRange(await CountOpenEntriesAsync(Millis(0.8), bytes: 70_000), 1.2, 2);
+        Assert.InRange(await CountOpenEntriesAsync(Millis(2), bytes: 0), 1.2, 6);
+
+        // An entry is open for a round trip, so this is how many there are on average.
+        async Task<double> CountOpenEntriesAsync(TimeSpan roundTrip, int bytes)
+        {
+            using var silos = await StartAsync(world, groups: 1, factor: 3, isBalanced: false, roundTrip);
+            var group = silos.Group(0, 0, Provider);
+            await group.TransferLeadershipAsync("s1", default);
+            await WriteForAsync(Millis(250), bytes: 0);
+            var before = (await group.GetStatusAsync(default)).Committed;
+            var length = await WriteForAsync(25 * roundTrip, bytes);
+            return ((await group.GetStatusAsync(default)).Committed - before) / (length / roundTrip);
+
+            async Task<TimeSpan> WriteForAsync(TimeSpan time, int bytes)
+            {
+                var began = world.Now;
+                await Task.WhenAll(Enumerable.Range(0, 12).Select(CallAsync));
+                return world.Now - began;
+
+                async Task CallAsync(int caller)
+                {
+                    while (world.Now - began < time)
+                    {
+                        await world.WaitAsync(world.Random.Between(TimeSpan.Zero, roundTrip));
+                        var note = new Note { Filling = new byte[bytes] };
+                        await silos.WriteAsync(0, world.Random.Next(), new GrainState<Note>(note));
+                    }
+                }
+            }
+        }
+    }
+
+    [Scenario(Seeds = 1)]
     public static async Task Leaders_gather_while_their_silo_has_room(World world)
     {
         using var silos = await StartAsync(world, groups: 3, factor: 3, isBalanced: true);
@@ -159,7 +198,13 @@ internal static class SharedRoundScenarios
     private static Task WriteAsync(Scene silos, int silo, int key) =>
         silos.WriteAsync(silo, key, new GrainState<Note>(new()));
 
-    private static async Task<Scene> StartAsync(World world, int groups, int factor, bool isBalanced)
+    private static async Task<Scene> StartAsync(
+        World world,
+        int groups,
+        int factor,
+        bool isBalanced,
+        TimeSpan? roundTrip = null
+    )
     {
         var silos = new Scene(world, factor, orleans =>
             orleans
@@ -172,7 +217,7 @@ internal static class SharedRoundScenarios
                     )
                 )
         );
-        silos.Cluster.Network.RoundTrip = RoundTrip;
+        silos.Cluster.Network.RoundTrip = roundTrip ?? RoundTrip;
         silos.Cluster.Machines.ForEach(static machine => machine.Disk.Slowness = 0);
         await silos.StartAsync([.. Enumerable.Range(0, factor)]);
         await silos.BecomeWholeAsync(Provider);

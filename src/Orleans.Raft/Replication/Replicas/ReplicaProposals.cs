@@ -24,9 +24,12 @@ internal sealed class ReplicaProposals(
     // Tags and numbers of an answer among others.
     private const int AnswerOverhead = 40;
 
-    // One entry is on its way to a majority and one may follow it; what comes meanwhile shares the next. So a busy
-    // group writes and sends few large entries, and a single command does not wait. Distance allows more.
+    // One entry is on its way to a majority and one may follow it; what comes meanwhile shares the next. So a
+    // single command does not wait. Distance allows more, and a busy group fewer.
     private const int MaxOpenEntries = 2;
+
+    // The bytes of such an entry cost about ten times as much as its messages and syncs.
+    private const int LargeEntryBytes = 128 << 10;
 
     // An entry that is full gains nothing by waiting, and two of them would be all that a group writes in a round trip.
     private const int MaxOpenFullEntries = 12;
@@ -83,9 +86,10 @@ internal sealed class ReplicaProposals(
         }
     }
 
-    // Where processors are scarce, a second open entry would only take their time from the first.
+    // An entry costs each replica a message and a sync, which is most of what small commands cost. So a busy group with
+    // near followers lets them wait for the open entry. Many bytes gain more by travelling while that entry is synced.
     private int Window =>
-        Runs.IsBusy && context.Outlet.NetworkDelay.Places == 0 && Platform.Current.IsMachineBusy ? 1 : MaxOpenEntries;
+        Runs.IsBusy && context.Outlet.NetworkDelay.Places == 0 && _gatheredBytes < LargeEntryBytes ? 1 : MaxOpenEntries;
 
     // The open bytes are limited too: a transfer of leadership fails unless a follower gets them within a timeout.
     private bool MayAddFullEntry =>
