@@ -33,7 +33,12 @@ internal static class DemoSilo
                 raft.ServiceId = "sample";
             });
             silo.Configure<ClusterOptions>(cluster => cluster.ClusterId = "sample");
-            silo.AddRaftGrainStorage("raft", storage => storage.Indexes.Add(ByNumber));
+            silo.AddRaftGrainStorage("raft", storage =>
+            {
+                // So little data would stay in one group. With three, each silo leads one.
+                storage.Groups = 3;
+                storage.Indexes.Add(ByNumber);
+            });
             silo.AddRaftStreams(
                 "events",
                 streams => streams.Groups = 2,

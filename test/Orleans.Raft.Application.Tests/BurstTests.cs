@@ -108,6 +108,9 @@ public sealed class BurstTests(BurstTests.Silos silos, ITestOutputHelper output)
                     [BurstScenes.RemindersSetting] = "Raft",
                     [BurstScenes.JobsSetting] = "Raft",
                     [BurstScenes.StreamsSetting] = "Raft",
+                    ["Orleans:GrainStorage:raft:Groups"] = "3",
+                    ["Orleans:Reminders:Groups"] = "3",
+                    ["Orleans:Journaling:Default:Groups"] = "3",
                 },
             };
 

@@ -128,6 +128,7 @@ public sealed class OutageTests(OutageTests.Silos silos, ITestOutputHelper outpu
                 {
                     ["Orleans:Clustering:EvictAfter"] = "00:00:05",
                     ["Orleans:Clustering:OperationTimeout"] = "00:00:03",
+                    ["Orleans:GrainStorage:raft:Groups"] = "3",
                 },
             };
 

@@ -32,6 +32,7 @@ public sealed class RetryTests(ITestOutputHelper output)
     {
         await using var rig = new SiloRig(output.WriteLine);
         rig.Settings[BurstScenes.StreamsSetting] = "Raft";
+        rig.Settings["Orleans:GrainStorage:raft:Groups"] = "3";
         await rig.StartAsync(1, 2, 3);
         await rig.ConnectAsync();
         var (expected, attempts) = (new int[Wallets], 0);

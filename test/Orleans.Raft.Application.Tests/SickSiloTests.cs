@@ -62,6 +62,7 @@ public sealed class SickSiloTests(ITestOutputHelper output)
         Requires.Command("nft", "nftables");
         await using var network = await RigNetwork.CreateAsync(3);
         await using var rig = new SiloRig(output.WriteLine) { Network = network };
+        rig.Settings["Orleans:GrainStorage:raft:Groups"] = "3";
 
         // An evicted silo exits, and could not be asked.
         rig.Settings["Orleans:Clustering:EvictAfter"] = "00:03:00";

@@ -14,8 +14,8 @@ public sealed class RaftReminderOptions
     /// configuration.
     /// </summary>
     /// <value>
-    /// -1 by default, which leaves the number to the cluster: a new one has one group for each holder, and any other keeps
-    /// its groups.
+    /// -1 by default, which leaves the number to the cluster: a new one has one group, and more as its size, its load
+    /// or the number of holders calls for them. Any other keeps its groups.
     /// </value>
     public int Groups { get; set; } = Raft.Cluster.FamilySettings.AutomaticGroups;
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime;
 using System.Security.Cryptography;
 
 namespace Orleans.Raft;
@@ -66,6 +67,9 @@ internal class Platform
     /// still meanwhile.
     /// </summary>
     public virtual TimeSpan WorkTime => Stopwatch.GetElapsedTime(0);
+
+    /// <summary>The time that the runtime has spent compiling code.</summary>
+    public virtual TimeSpan CompilingTime => JitInfo.GetCompilationTime();
 
     /// <summary>An identity that nothing else has.</summary>
     public virtual Guid NewGuid() => Guid.NewGuid();

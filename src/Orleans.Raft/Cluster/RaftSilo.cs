@@ -110,7 +110,7 @@ internal sealed partial class RaftSilo
         // The upkeep of the groups, and the answers to other silos.
         Exit = new SiloShutdownSequence(settings, groups, Channels, members, Successors);
         Disk = new DiskMonitor(settings, store, groups, Successors, _stalls);
-        _reporter = new SiloReporter(settings, states, groups, Record, Disk, progress);
+        _reporter = new SiloReporter(settings, states, groups, Record, Disk, progress, store.Identity.OpenCounter > 1);
         Splits = new SiloSplits(settings, this, _reporter.Rows, _reporter.Loads);
         _follower = NewFollower();
         Audit = new SiloAudit(settings, this, members);

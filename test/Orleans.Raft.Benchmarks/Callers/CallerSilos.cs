@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Configuration;
 using Orleans.Raft.Benchmarks.Providers;
 using Orleans.Storage;
 
@@ -41,6 +42,11 @@ internal static class CallerSilos
         {
             rig.Settings[$"Orleans:GrainStorage:{name}:ProviderType"] = "Raft";
             rig.Settings[$"Orleans:GrainStorage:{name}:{option}"] = value;
+        }
+
+        if (stores.Contains(Documents.Placed))
+        {
+            rig.Settings[Documents.Placed] = "true";
         }
 
         foreach (var other in others)
@@ -91,6 +97,15 @@ internal static class CallerSilos
         {
             silo.Services.AddSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>();
             configure?.Invoke(silo);
+
+            // These classes would give the provider a group for each silo.
+            if (builder.Configuration[Documents.Placed] is null)
+            {
+                silo.Configure<GrainTypeOptions>(static types =>
+                    types.Classes.ExceptWith([typeof(PlacedDocumentGrain), typeof(PlacedStateGrain)])
+                );
+            }
+
             silo.AddLogStorageBasedLogConsistencyProvider();
             foreach (var store in builder.Configuration.GetSection("Stores").GetChildren())
             {

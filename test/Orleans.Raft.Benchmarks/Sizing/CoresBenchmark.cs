@@ -9,13 +9,15 @@ namespace Orleans.Raft.Benchmarks.Sizing;
 
 /// <summary>
 /// Whether a cluster uses more cores when one is not enough. Each silo is confined to a core of its own. In the scene
-/// <c>rising</c>, leaders that may gather compete with leaders that stay spread. In <c>split</c>, one silo has the only
-/// replica, and the other sends it more work than it can do, until the group has split by itself.
+/// <c>rising</c>, the default competes with a group for each silo, whose leaders may gather or stay spread. In
+/// <c>split</c>, one silo has the only replica, and the other sends it more work than it can do, until the group has
+/// split by itself.
 /// </summary>
 internal sealed class CoresBenchmark : IBenchmark
 {
     private const string Storage = "raft";
     private const string OneCopyVariable = "CORES_ONE_COPY";
+    private const string GroupsVariable = "CORES_GROUPS";
 
     // Comparing so many index entries with the former ones is work for the loop alone.
     private const int MostTags = 64;
@@ -32,6 +34,11 @@ internal sealed class CoresBenchmark : IBenchmark
         CallerSilos.ServeAsync(static silo =>
             silo.AddRaftGrainStorage(Storage, static (RaftGrainStorageOptions options) =>
             {
+                if (int.TryParse(Environment.GetEnvironmentVariable(GroupsVariable), out var groups))
+                {
+                    options.Groups = groups;
+                }
+
                 if (Environment.GetEnvironmentVariable(OneCopyVariable) is not null)
                 {
                     options.Groups = 1;
@@ -54,6 +61,9 @@ internal sealed class CoresBenchmark : IBenchmark
         rig.Voters = [.. Enumerable.Range(1, silos)];
         rig.Variables.Clear();
         rig.Settings["Orleans:Raft:AllowClientManagement"] = "true";
+
+        // Nothing splits until the silos have run for this time.
+        rig.Settings["Orleans:Raft:SettleTime"] = "00:00:00";
         rig.Settings.Remove("Orleans:Clustering:Secret");
         rig.Settings.Remove($"Orleans:GrainStorage:{Storage}:ProviderType");
         return rig;
@@ -83,9 +93,11 @@ internal sealed class CoresBenchmark : IBenchmark
     {
         var silos = Math.Clamp(Environment.ProcessorCount, 2, 3);
         await using var usual = Prepare(arguments, silos);
+        await using var several = Prepare(arguments, silos);
         await using var spread = Prepare(arguments, silos);
+        several.Variables[GroupsVariable] = spread.Variables[GroupsVariable] = $"{silos}";
         spread.Settings["Orleans:Raft:LeaderBalancing"] = "false";
-        foreach (var rig in new[] { usual, spread })
+        foreach (var rig in new[] { usual, several, spread })
         {
             await StartConfinedAsync(rig);
             await MeasureAsync(rig, callers: 4, seconds: 12);
@@ -97,21 +109,30 @@ internal sealed class CoresBenchmark : IBenchmark
         }
 
         var table = new StringBuilder(
-            "| Callers | Writes per second | Leaders at the end | With spread leaders | Ratio |\n"
-                + "| ---: | ---: | --- | ---: | ---: |\n"
+            "| Callers | Writes per second | Leaders at the end | A group for each silo | Ratio "
+                + "| With spread leaders | Ratio |\n"
+                + "| ---: | ---: | --- | ---: | ---: | ---: | ---: |\n"
         );
         foreach (var callers in new[] { 8, 32, 128, 512 })
         {
-            var rates = new List<(double Usual, double Spread)>();
+            var rates = new List<(double Usual, double Several, double Spread)>();
             while (rates.Count < (arguments.Rounds ?? 3))
             {
                 var seconds = arguments.Seconds ?? 6;
-                rates.Add((await MeasureAsync(usual, callers, seconds), await MeasureAsync(spread, callers, seconds)));
+                rates.Add(
+                    (
+                        await MeasureAsync(usual, callers, seconds),
+                        await MeasureAsync(several, callers, seconds),
+                        await MeasureAsync(spread, callers, seconds)
+                    )
+                );
             }
 
             var line =
                 $"| {callers} | {rates.Average(static one => one.Usual):N0} "
                 + $"| {string.Join(", ", (await GroupsAsync(usual)).Select(static group => group.Leader))} "
+                + $"| {rates.Average(static one => one.Several):N0} "
+                + $"| {Statistics.Median(rates.Select(static one => one.Usual / one.Several)):0.00} "
                 + $"| {rates.Average(static one => one.Spread):N0} "
                 + $"| {Statistics.Median(rates.Select(static one => one.Usual / one.Spread)):0.00} |";
             Console.Error.WriteLine(line);
@@ -140,7 +161,7 @@ internal sealed class CoresBenchmark : IBenchmark
         var before = 0.0;
         while ((await GroupsAsync(rig)).Length < 2)
         {
-            before = await MeasureAsync(rig, callers: 64, seconds: 10, MostTags);
+            before = await MeasureAsync(rig, callers: 64, seconds: 4, MostTags);
             Console.Error.WriteLine($"{clock.Elapsed.TotalSeconds:N0} s: {before:N0} writes per second");
             if (clock.Elapsed > SplitLimit)
             {

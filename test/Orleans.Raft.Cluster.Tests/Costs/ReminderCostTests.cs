@@ -33,7 +33,7 @@ public sealed class ReminderCostTests(ITestOutputHelper output) : IAsyncLifetime
                     )
                 )
                 .AddRaftEngine()
-                .UseRaftReminderService()
+                .UseRaftReminderService(static options => options.Groups = 3)
         );
         await _silos.StartAsync(0, 1, 2);
         _tables = [.. Enumerable.Range(0, 3).Select(silo => _silos[silo].GetRequiredService<IReminderTable>())];

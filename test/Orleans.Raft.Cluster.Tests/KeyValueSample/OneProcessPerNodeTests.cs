@@ -30,6 +30,10 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output)
             await PutAsync(nodes[key % 3], key, "first");
         }
 
+        // No option is set, so the provider has one group.
+        var groups = await nodes[0].Client.GetFromJsonAsync<JsonArray>("/raft/groups");
+        Assert.Single(groups!, static group => $"{group!["group"]}".StartsWith("raft/", StringComparison.Ordinal));
+
         await nodes[0].Process.KillAsync();
         output.WriteLine(
             $"after SIGKILL all keys are served after {await TimeUntilServedAsync(nodes, [1, 2], "first", KilledLimit)}"

@@ -71,6 +71,7 @@ public sealed class ProvidersFixture : IAsyncLifetime
                     // So that logs are cut again and again while the contract is tested.
                     (raft.CompactionEntries, raft.CompactionTailEntries) = (200, 20);
                 })
+                // PlacedGrain uses this provider, which therefore has a group for each silo.
                 .AddRaftGrainStorageAsDefault()
                 .AddRaftGrainStorage("deleting", options => (options.DeleteStateOnClear, options.Groups) = (true, 3))
                 .AddRaftGrainStorage("backed", options => (options.Groups, options.BackingStorageName) = (2, "memory"))

@@ -55,7 +55,7 @@ public sealed class RaftPlacementTests(ProvidersFixture fixture)
             silos.Add(silo.Where);
         }
 
-        Assert.True(silos.Count > 1, $"all 40 grains of 16 groups are on {string.Join(", ", silos)}");
+        Assert.True(silos.Count > 1, $"all 40 grains are on {string.Join(", ", silos)}");
     }
 
     [Fact]

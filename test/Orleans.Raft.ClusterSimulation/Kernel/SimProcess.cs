@@ -58,6 +58,8 @@ internal sealed class SimProcess : Platform
 
     public override TimeSpan WorkTime => Cores.Charged;
 
+    public override TimeSpan CompilingTime => TimeSpan.Zero;
+
     public override Guid NewGuid() => NewGuid(version: 4);
 
     public override Guid NewGuidVersion7() => NewGuid(version: 7);

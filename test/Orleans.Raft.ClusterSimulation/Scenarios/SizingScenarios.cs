@@ -12,6 +12,7 @@ internal static class SizingScenarios
 {
     private const string Provider = SiloServices.UsualStorage;
     private const int Automatic = FamilySettings.AutomaticGroups;
+    private const int Cores = 16;
     private const int Callers = 96;
     private const int KeysPerCaller = 16;
 
@@ -21,43 +22,93 @@ internal static class SizingScenarios
         var best = 0.0;
         foreach (var groups in (int[])[12, 24, 36, 48, 72, 96])
         {
-            using var other = await StartAsync(world, groups, cores: 16);
+            using var other = await StartAsync(world, groups, isBalanced: true);
             var rate = await WriteAsync(world, other, Seconds(30));
             world.Tell($"{groups} groups: {rate:0} writes per second");
             best = Math.Max(best, rate);
         }
 
-        using var silos = await StartAsync(world, Automatic, cores: 16);
-        Assert.Equal(3, CountOf(silos));
+        using var silos = await StartAsync(world, Automatic, isBalanced: true);
+        Assert.Equal(1, CountOf(silos));
         var states = new Dictionary<int, GrainState<Note>>();
-        await WriteAsync(world, silos, Seconds(570), states);
+        await WriteAsync(world, silos, Seconds(210), states);
         var (reached, count) = (await WriteAsync(world, silos, Seconds(30), states), CountOf(silos));
         world.Tell($"{count} groups by splits: {reached:0} writes per second");
         Assert.InRange(reached, 0.9 * best, double.MaxValue);
         Assert.Contains(silos.Cluster.Catalog!.Events, static one => one.Reason.Contains("has a core to spare"));
 
-        await WriteAsync(world, silos, Seconds(160), states);
+        await WriteAsync(world, silos, Seconds(60), states);
         Assert.Equal(count, CountOf(silos));
     }
 
     [Scenario(Seeds = 1)]
-    public static async Task Bursts_split_nothing(World world)
+    public static async Task Bursts_split_nothing_and_a_load_that_lasts_does_within_30_seconds(World world)
     {
-        using var silos = await StartAsync(world, Automatic, cores: 16);
+        using var silos = await StartAsync(world, Automatic);
         var states = new Dictionary<int, GrainState<Note>>();
         for (var burst = 0; burst < 3; burst++)
         {
-            await WriteAsync(world, silos, Seconds(90), states);
-            await world.WaitAsync(Seconds(20));
+            await WriteAsync(world, silos, Seconds(12), states);
+            await world.WaitAsync(Seconds(10 + burst));
         }
 
-        Assert.Equal(3, CountOf(silos));
+        await world.WaitAsync(Seconds(30));
+        Assert.Equal(1, CountOf(silos));
+        await WriteAsync(world, silos, Seconds(28), states);
+        Assert.Equal(2, CountOf(silos));
+        Assert.Empty(silos.Cluster.Catalog!.FamilyOf(Provider)!.Unfinished);
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task The_first_minutes_after_a_restart_split_nothing(World world)
+    {
+        using var silos = await StartAsync(world, Automatic);
+        var states = new Dictionary<int, GrainState<Note>>();
+        await silos.StopAsync(2);
+        await silos.StartAsync(2);
+        await silos.BecomeWholeAsync(Provider);
+        silos[2].Process.Cores.Count = Cores;
+        await LoadAsync(leader: "s3");
+        await LoadAsync(leader: "s1");
+        Assert.Equal(1, CountOf(silos));
+
+        await world.WaitAsync(Seconds(220));
+        await WriteAsync(world, silos, Seconds(28), states);
+        Assert.Equal(2, CountOf(silos));
+
+        async Task LoadAsync(string leader)
+        {
+            await silos.Group(0, 0, Provider).TransferLeadershipAsync(leader, default);
+            await WriteAsync(world, silos, Seconds(40), states);
+        }
+    }
+
+    [Scenario(Seeds = 1)]
+    public static async Task A_leader_that_lacks_processors_splits_only_if_another_silo_has_room(World world)
+    {
+        using var silos = await StartAsync(world, Automatic);
+        var states = new Dictionary<int, GrainState<Note>>();
+        silos.Cluster.Machines.ForEach(static machine => machine.Silo!.Process.HasBusyProcessors = true);
+        await WriteAsync(world, silos, Seconds(40), states);
+        Assert.Equal(1, CountOf(silos));
+
+        // The loop now has time left, and the rest of its silo has none.
+        await world.WaitAsync(Seconds(10));
+        var leader = (await silos.Group(0, 0, Provider).GetStatusAsync(default)).Leader;
+        foreach (var silo in silos.Cluster.Active)
+        {
+            silo.Process.HasBusyProcessors = silo.Name == leader;
+        }
+
+        await WriteAsync(world, silos, Seconds(28), states, pause: Seconds(5));
+        Assert.Equal(2, CountOf(silos));
+        Assert.Contains(silos.Cluster.Catalog!.Events, static one => one.Reason.Contains("could take a half"));
     }
 
     [Scenario(Seeds = 1)]
     public static async Task A_restore_splits_nothing_for_its_load(World world)
     {
-        const int states = 15_000;
+        const int states = 5_000;
         SimSink files;
         using (var source = new Scene(world, 3, static orleans => orleans.AddNotes(groups: 1)))
         {
@@ -70,32 +121,24 @@ internal static class SizingScenarios
 
         // Smaller chunks, because a whole one would outlast the timeouts at this cost.
         world.LimitDivisor = 256;
-        using var silos = await StartAsync(world, Automatic, cores: 16);
+        using var silos = await StartAsync(world, Automatic);
         var began = world.Now;
         await silos.Service<IRaftBackups>(0).RestoreAsync("b", files);
-        Assert.InRange(world.Now - began, Seconds(3 * 180), Seconds(3600));
-        Assert.Equal(3, CountOf(silos));
-    }
-
-    [Scenario(Seeds = 1)]
-    public static async Task Silos_without_a_spare_core_split_nothing(World world)
-    {
-        using var silos = await StartAsync(world, Automatic, cores: 2);
-        await WriteAsync(world, silos, Seconds(240));
-        Assert.Equal(3, CountOf(silos));
+        Assert.InRange(world.Now - began, Seconds(120), Seconds(3600));
+        Assert.Equal(1, CountOf(silos));
     }
 
     [Scenario(Seeds = 1)]
     public static async Task A_group_is_not_split_for_the_load_of_one_state(World world)
     {
-        using var silos = await StartAsync(world, Automatic, cores: 16);
+        using var silos = await StartAsync(world, Automatic);
         var state = new GrainState<Note>(new());
-        for (var end = world.Now + Seconds(240); world.Now < end; )
+        for (var end = world.Now + Seconds(60); world.Now < end; )
         {
             await silos.WriteAsync(0, 0, state);
         }
 
-        Assert.Equal(3, CountOf(silos));
+        Assert.Equal(1, CountOf(silos));
     }
 
     [Scenario(Seeds = 1)]
@@ -109,7 +152,8 @@ internal static class SizingScenarios
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync(Provider);
         await silos.WriteAllAsync(0, 100, "kept");
-        Assert.Equal(3, CountOf(silos));
+        await world.WaitAsync(Seconds(15));
+        Assert.Equal(1, CountOf(silos));
 
         await silos.StartAsync([.. Enumerable.Range(3, 9)]);
         await world.UntilAsync("not every holder leads", Seconds(300), () =>
@@ -151,20 +195,20 @@ internal static class SizingScenarios
     private static int CountOf(Scene silos) => silos.Cluster.Catalog!.FamilyOf(Provider)!.Count;
 
     // The timeouts outlast a burst of a replica's loop.
-    private static async Task<Scene> StartAsync(World world, int groups, int cores)
+    private static async Task<Scene> StartAsync(World world, int groups, bool isBalanced = false)
     {
-        var silos = new Scene(world, 3, orleans =>
-            orleans
+        var silos = new Scene(world, 3, orleans => orleans
                 .AddNotes(groups)
-                .Configure<RaftOptions>(static raft =>
-                    (raft.TickInterval, raft.RequestTimeout, raft.LeaderBalancing) = (Millis(500), Seconds(25), true)
-                )
-        );
+                .Configure<RaftOptions>(raft =>
+                {
+                    (raft.TickInterval, raft.RequestTimeout) = (Millis(500), Seconds(25));
+                    (raft.SettleTime, raft.LeaderBalancing) = (Seconds(5), isBalanced);
+                }));
         await silos.StartAsync(0, 1, 2);
         await silos.BecomeWholeAsync(Provider);
         foreach (var machine in silos.Cluster.Machines)
         {
-            (machine.RecordCost, machine.Silo!.Process.Cores.Count) = (Millis(40), cores);
+            (machine.RecordCost, machine.Silo!.Process.Cores.Count) = (Millis(20), Cores);
         }
 
         return silos;
@@ -175,7 +219,8 @@ internal static class SizingScenarios
         World world,
         Scene silos,
         TimeSpan length,
-        Dictionary<int, GrainState<Note>>? states = null
+        Dictionary<int, GrainState<Note>>? states = null,
+        TimeSpan pause = default
     )
     {
         var (end, done) = (world.Now + length, 0);
@@ -187,6 +232,11 @@ internal static class SizingScenarios
         {
             while (world.Now < end)
             {
+                if (pause > TimeSpan.Zero)
+                {
+                    await world.WaitAsync(world.Random.Between(TimeSpan.Zero, 2 * pause));
+                }
+
                 var key = (caller * KeysPerCaller) + world.Random.Next(KeysPerCaller);
                 states.TryAdd(key, new(new()));
                 await silos.WriteAsync(caller % 3, key, states[key]);

@@ -136,6 +136,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
             var options = monitor.Get(name);
             var check = new BackingCheck(name, options.BackingStorageName, provider);
             provider.GetRequiredService<BackingStorageStartGate>().Require(check);
+            bool? placesGrains = null;
             return new RaftGroupFamily(
                 name,
                 new RaftGroupOptions
@@ -158,6 +159,7 @@ public static class RaftGrainStorageServiceCollectionExtensions
                 )
                 {
                     IsRestoring = () => ClusterMetadataStore.IsRestoring(provider),
+                    PlacesGrains = () => placesGrains ??= RaftPlacement.IsUsed(provider, name),
                 },
             };
         });

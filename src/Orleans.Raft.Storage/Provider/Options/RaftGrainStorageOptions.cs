@@ -31,8 +31,9 @@ public sealed class RaftGrainStorageOptions
     /// reported and ignored. Reloaded with the configuration.
     /// </summary>
     /// <value>
-    /// -1 by default, which leaves the number to the cluster: a new provider gets one group for each holder, or
-    /// <see cref="DefaultGroups"/> with a backing storage. A provider that exists keeps its groups.
+    /// -1 by default, which leaves the number to the cluster: a new provider gets one group, and more as its size,
+    /// its load or the number of holders calls for them. With a backing storage it gets <see cref="DefaultGroups"/>. A
+    /// provider that exists keeps its groups.
     /// </value>
     public int Groups { get; set; } = Raft.Cluster.FamilySettings.AutomaticGroups;
 

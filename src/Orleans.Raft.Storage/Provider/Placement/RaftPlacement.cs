@@ -46,6 +46,13 @@ internal sealed class RaftPlacement : PlacementStrategy
     public static bool HasProvider(IServiceProvider services, string name) =>
         services.GetRequiredService<IServiceProviderIsKeyedService>().IsKeyedService(typeof(IRaftStorageCatalog), name);
 
+    /// <summary>Whether a class of this silo is placed with the leaders of a provider.</summary>
+    public static bool IsUsed(IServiceProvider services, string provider)
+    {
+        var grains = services.GetService<IClusterManifestProvider>()?.LocalGrainManifest.Grains.Values ?? [];
+        return grains.Any(grain => grain.Properties.GetValueOrDefault(ProviderProperty) == provider);
+    }
+
     /// <summary>The properties of a grain's type on one silo; null if the silo lacks the class.</summary>
     public static GrainProperties? PropertiesOn(GrainManifest silo, GrainType type) =>
         silo.Grains.GetValueOrDefault(

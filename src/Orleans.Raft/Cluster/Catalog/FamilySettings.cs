@@ -39,7 +39,9 @@ internal sealed record FamilySettings(
             return Groups;
         }
 
-        return Splitting is { Refusal: null } ? Math.Clamp(holders, 1, SlotMap.Count) : GroupsWithoutSplits;
+        return Splitting is { Refusal: null }
+            ? SplitRule.CountNeeded(holders, ReplicationFactor, Splitting.PlacesGrains())
+            : GroupsWithoutSplits;
     }
 
     /// <summary>Name of the family that holds reminders.</summary>

@@ -123,14 +123,7 @@ internal sealed class LeaderGathering(RaftSiloSettings settings, GroupRegistry g
             }
         }
 
-        // Silos that share a machine gain nothing from each other, whether it is busy or has idle time for all of them.
-        var isCrowded =
-            bytes >= MostBytes
-            || calls >= MostCalls
-            || (
-                Platform.Current is { LacksProcessors: true, HasIdleCores: false }
-                && Announced().Any(static load => !load.IsMachineBusy)
-            );
+        var isCrowded = bytes >= MostBytes || calls >= MostCalls || channels.LacksProcessorsAlone;
         _crowdedFor = isCrowded ? _crowdedFor + 1 : 0;
         if (_crowdedFor >= CrowdedSeconds && (now < _refusesUntil || (IsOn && LeadsForOthers())))
         {

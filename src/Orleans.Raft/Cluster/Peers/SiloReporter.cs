@@ -13,13 +13,15 @@ namespace Orleans.Raft.Cluster;
 /// <param name="record">Has the cluster's genesis.</param>
 /// <param name="disk">Knows whether a store has failed.</param>
 /// <param name="progress">Knows what the silo waits for.</param>
+/// <param name="hasRestarted">Whether the silo has run on its data directory before.</param>
 internal sealed class SiloReporter(
     RaftSiloSettings settings,
     IStateStore states,
     GroupRegistry groups,
     SiloRecord record,
     DiskMonitor disk,
-    SiloJoinProgress progress
+    SiloJoinProgress progress,
+    bool hasRestarted
 )
 {
     private static readonly TimeSpan MeasuringPause = TimeSpan.FromSeconds(1);
@@ -40,7 +42,7 @@ internal sealed class SiloReporter(
     public GroupSizes Rows => field ??= new GroupSizes(settings, states, groups, BytesOf);
 
     /// <summary>Finds the groups that are busy enough to be split.</summary>
-    public GroupLoads Loads { get; } = new(settings, groups);
+    public GroupLoads Loads { get; } = new(settings, groups, hasRestarted);
 
     /// <summary>Bytes of a replica's state and log, roughly.</summary>
     public long BytesOf(Replica replica) => _sizes.Rows.GetValueOrDefault(replica.Generation) + replica.LogBytes;
@@ -89,6 +91,7 @@ internal sealed class SiloReporter(
             MaxGroupBytes = placement.MaxGroupBytes,
             Processors = Platform.Current.Processors,
             HasSpareProcessor = Platform.Current is { LacksProcessors: false } or { HasIdleCores: true, Processors: 1 },
+            IsWarmingUp = Loads.IsWarmingUp,
             IsInService = IsInService,
             SteadyTicks = steadyFor.Ticks,
             Failure = failure,

@@ -16,13 +16,20 @@ internal sealed record FamilySplitting(Func<int> ReadGroups, string? Refusal = n
     /// <summary>Whether a backup is being restored.</summary>
     public Func<bool> IsRestoring { get; init; } = static () => false;
 
+    /// <summary>Whether grains are activated on the silos that lead the family's groups.</summary>
+    public Func<bool> PlacesGrains { get; init; } = static () => false;
+
     /// <summary>Records that a replica has run with a backing storage. A copy of its rows would lack their payloads.</summary>
     public void RecordBacked() => _wasBacked = true;
 
     /// <summary>The same for the planner. The number of groups is 0 if a reload has made the options invalid.</summary>
     public SplitFacts Report()
     {
-        var facts = new SplitFacts { Refusal = Refusal ?? (_wasBacked ? WasBacked : "") };
+        var facts = new SplitFacts
+        {
+            Refusal = Refusal ?? (_wasBacked ? WasBacked : ""),
+            PlacesGrains = PlacesGrains(),
+        };
         try
         {
             var groups = ReadGroups();

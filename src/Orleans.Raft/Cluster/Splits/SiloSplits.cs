@@ -48,7 +48,7 @@ internal sealed partial class SiloSplits(RaftSiloSettings settings, RaftSilo sil
         }
 
         sizes.Follow(known, silo.Pacer, stopping);
-        loads.Follow(known);
+        loads.Follow(known, silo.Channels.LacksProcessorsAlone);
     }
 
     /// <summary>Completes when the work has ended, after the silo has begun to stop.</summary>

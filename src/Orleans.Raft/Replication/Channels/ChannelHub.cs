@@ -39,6 +39,14 @@ internal sealed class ChannelHub(IReplicaClock clock, IChannelEvents events, ICh
     /// <inheritdoc/>
     public NetworkDelay NetworkDelay => new(new TimeSpan(Volatile.Read(ref _roundTripTicks)));
 
+    /// <summary>
+    /// Whether this silo has used up its processors while another one has room. Silos that share a machine gain nothing
+    /// from each other, whether it is busy or has idle time for all of them.
+    /// </summary>
+    public bool LacksProcessorsAlone =>
+        Platform.Current is { LacksProcessors: true, HasIdleCores: false }
+        && Senders.Any(static pair => pair.Value.PeerLoad is { IsMachineBusy: false });
+
     private HeartbeatThrottle Throttle => field ??= new HeartbeatThrottle(() => _open!.Settings.Neighbors());
 
     /// <summary>How far this silo's shutdown has come; each batch carries it, and one leaves now.</summary>

@@ -104,13 +104,13 @@ public sealed class SplitRuleTests
     [Fact]
     public void Loops_that_stay_busy_after_each_split_are_split_only_as_far_as_there_are_cores()
     {
-        _cluster.Busy = new() { Percent = 90, Seconds = 120 };
+        _cluster.Busy = new() { Percent = 90, Seconds = 18 };
         Create(4, configured: 4);
         _cluster.Settle();
 
         // Four silos have room for eight replicas each, and four splits begin at once.
         Assert.InRange(Family.Count, 10, 15);
-        Assert.Contains(_cluster.Stored, static one => one.Step.Reason.Contains("busy for 90 % of the last 120 s"));
+        Assert.Contains(_cluster.Stored, static one => one.Step.Reason.Contains("busy for 90 % of the last 18 s"));
     }
 
     [Theory]
@@ -135,18 +135,24 @@ public sealed class SplitRuleTests
     }
 
     [Theory]
-    [InlineData("all is as it must be", 12, 8, 1, 1, 0, true)]
-    [InlineData("it has not lasted", 11, 8, 1, 1, 0, false)]
-    [InlineData("the loop has time left", 12, 6, 1, 1, 0, false)]
-    [InlineData("one half has the work", 12, 8, 3, 1, 0, false)]
-    [InlineData("batches or queries of an index are the work", 12, 8, 1, 1, 2, false)]
-    public void A_loop_calls_for_a_split_if_both_halves_keep_it_busy(
+    [InlineData("all is as it must be", 6, 8, 1, 1, 0, 0, 0, true)]
+    [InlineData("it has not lasted", 5, 8, 1, 1, 0, 0, 0, false)]
+    [InlineData("the loop has time left", 6, 6, 1, 1, 0, 0, 0, false)]
+    [InlineData("one half has the work", 6, 8, 3, 1, 0, 0, 0, false)]
+    [InlineData("batches or queries of an index are the work", 6, 8, 1, 1, 2, 0, 0, false)]
+    [InlineData("the code is not optimized yet", 6, 8, 1, 1, 0, 0, 0.3, false)]
+    [InlineData("its silo alone lacks processors", 6, 2, 1, 1, 0, 1, 0, true)]
+    [InlineData("its silo lacks them now and then", 6, 2, 1, 1, 0, 0.4, 0, false)]
+    [InlineData("something else takes the processors", 6, 1, 1, 1, 0, 1, 0, false)]
+    public void A_leader_calls_for_a_split_if_both_halves_keep_its_loop_or_its_silo_busy(
         string state,
         int windows,
         int busy,
         int lower,
         int upper,
         int other,
+        double crowded,
+        double compiling,
         bool isDue
     )
     {
@@ -157,28 +163,64 @@ public sealed class SplitRuleTests
             upper * second,
             (lower + upper + other) * second
         );
-        var verdict = GroupLoads.Judge(
-            Enumerable.Repeat(new LoadWindow(10 * second, work, Starved: 0), windows),
-            isGrowing: false
-        );
+        var window = new LoadWindow(10 * second, work, Starved: 0) { Crowded = crowded, Compiling = compiling };
+        var verdict = GroupLoads.Judge(Enumerable.Repeat(window, windows));
         Assert.True(isDue == verdict is not null, state);
     }
 
     [Theory]
-    [InlineData(-1, null, 5)]
-    [InlineData(-1, "it has a backing storage", 16)]
-    [InlineData(7, null, 7)]
-    public void A_new_family_has_a_group_for_each_holder_unless_it_is_configured_or_can_never_split(
+    [InlineData(-1, 3, null, false, 1)]
+    [InlineData(-1, 5, null, false, 5)]
+    [InlineData(-1, 3, null, true, 3)]
+    [InlineData(-1, 3, "it has a backing storage", false, 16)]
+    [InlineData(7, 3, null, false, 7)]
+    public void A_new_family_has_one_group_unless_its_holders_its_grains_or_its_options_call_for_more(
         int groups,
+        int holders,
         string? refusal,
+        bool placesGrains,
         int expected
     )
     {
         var family = new FamilySettings(Orders, groups, 3, TimeSpan.Zero, static _ => new())
         {
-            Splitting = new(() => groups, refusal),
+            Splitting = new(() => groups, refusal) { PlacesGrains = () => placesGrains },
         };
-        Assert.Equal(expected, family.FirstGroups(holders: 5));
+        Assert.Equal(expected, family.FirstGroups(holders));
+    }
+
+    // Release 0.7.0 begins with a group for each holder.
+    [Theory]
+    [InlineData(1, 1, 3, false, 1)]
+    [InlineData(1, 1, 3, true, 3)]
+    [InlineData(3, 1, 4, false, 4)]
+    [InlineData(3, 3, 3, false, 3)]
+    [InlineData(3, 3, 5, false, 5)]
+    [InlineData(3, 2, 5, false, 2)]
+    [InlineData(4, 1, 5, false, 1)]
+    public void A_family_whose_number_the_cluster_chose_follows_its_holders_once_one_group_can_not_use_them_all(
+        int founders,
+        int first,
+        int holders,
+        bool placesGrains,
+        int expected
+    )
+    {
+        var cluster = new ModelCluster(seed: 1, founders);
+        cluster.Create(Orders, first, 3);
+        while (cluster.Silos.Count() < holders)
+        {
+            cluster.Add();
+        }
+
+        foreach (var silo in cluster.Silos)
+        {
+            silo.Splitting[Orders] = new() { Groups = FamilySettings.AutomaticGroups, PlacesGrains = placesGrains };
+        }
+
+        cluster.Settle();
+        Assert.Equal(expected, cluster.Catalog.FamilyOf(Orders)!.Count);
+        cluster.AssertEven(Orders);
     }
 
     [Fact]

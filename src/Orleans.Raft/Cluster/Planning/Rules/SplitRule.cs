@@ -23,6 +23,14 @@ internal static class SplitRule
     public static long LimitOf(long maxGroupBytes, int groups, int holders) =>
         groups < holders ? Math.Min(maxGroupBytes, SpreadBytes) : maxGroupBytes;
 
+    /// <summary>
+    /// The groups that a family needs for its holders, whatever its size and load. Writes cost least in one group,
+    /// where they all share entries and syncs. But one group can't use more holders than it has replicas, and grains
+    /// that are placed with its leader would all run on one silo.
+    /// </summary>
+    public static int CountNeeded(int holders, int factor, bool placesGrains) =>
+        holders > factor || placesGrains ? Math.Clamp(holders, 1, SlotMap.Count) : 1;
+
     /// <summary>The slots that a split gives away.</summary>
     public static SlotRange UpperHalfOf(SlotRange slots) => SlotRange.Of(slots.First + (slots.Count / 2), slots.Last);
 
@@ -134,13 +142,24 @@ internal static class SplitRule
         }
     }
 
-    // A family that has begun with one group for each holder keeps that up. Any other has had its number chosen.
-    private static int CountFollowed(PlanDraft draft, CatalogFamily family) =>
-        family.Groups == family.Silos.Length && WhyNever(draft.Silos, family, SlotMap.All) is null
-            ? draft.Silos.Count(silo =>
-                silo is { IsHolder: true, IsSettled: true } && FactsOf(silo, family) is not null
-            )
-            : 0;
+    // A family follows its holders if it has begun with a number that the cluster may have chosen.
+    private static int CountFollowed(PlanDraft draft, CatalogFamily family)
+    {
+        var holders = Array.FindAll(draft.Silos, silo =>
+            silo is { IsHolder: true, IsSettled: true } && FactsOf(silo, family) is not null
+        );
+        var isAutomatic =
+            family.Groups == family.Silos.Length
+            || family.Groups == CountNeeded(family.Silos.Length, family.ReplicationFactor, placesGrains: false);
+        if (holders.Length == 0 || !isAutomatic || WhyNever(draft.Silos, family, SlotMap.All) is not null)
+        {
+            return 0;
+        }
+
+        // The catalog's factor is lower than the configured one until the groups have grown to all holders.
+        var factor = holders.Max(silo => silo.Facts!.Factors.GetValueOrDefault(family.Name));
+        return CountNeeded(holders.Length, factor, holders.Any(silo => FactsOf(silo, family)!.PlacesGrains));
+    }
 
     // The number of groups on which all holders agree; 0 if they don't.
     private static int FindConfigured(PlanDraft draft, CatalogFamily family)
@@ -200,6 +219,7 @@ internal static class SplitRule
             group.Leader is not { Facts: { } facts } leader
             || group.Replicas.FirstOrDefault(one => one.Silo == leader)?.Report?.Busy is not { } busy
             || busy.Slots != slots.Count
+            || group.Staying.Any(static silo => silo.Facts is { IsWarmingUp: true })
         )
         {
             return null;
@@ -221,8 +241,9 @@ internal static class SplitRule
             ? null
             : $"its leader has been busy for {busy.Percent} % of the last {busy.Seconds} s, and {taker}";
 
+        // A follower takes a half by leading it.
         bool CouldTakeHalf(PlannedSilo silo) =>
-            !group.IsOn(silo) && silo.CanRun(group) && silo.Facts is { HasSpareProcessor: true };
+            silo != leader && silo.CanRun(group) && silo.Facts is { HasSpareProcessor: true };
     }
 
     private static string? WhyNever(PlannedSilo[] silos, CatalogFamily family, SlotRange slots)
