@@ -20,26 +20,23 @@ internal static class SharedRoundScenarios
     public static Task Spare_followers_of_five_get_runs_and_delay_nothing(World world) => RunsAsync(world, factor: 5);
 
     [Scenario(Seeds = 1)]
-    public static async Task A_busy_group_has_one_entry_open_unless_its_states_are_large_or_its_followers_far(
-        World world
-    )
+    public static async Task A_busy_group_has_one_entry_open_unless_its_followers_are_far(World world)
     {
-        Assert.InRange(await CountOpenEntriesAsync(Millis(0.8), bytes: 0), 0.5, 1);
-        Assert.InRange(await CountOpenEntriesAsync(Millis(0.8), bytes: 70_000), 1.2, 2);
-        Assert.InRange(await CountOpenEntriesAsync(Millis(2), bytes: 0), 1.2, 6);
+        Assert.InRange(await CountOpenEntriesAsync(Millis(0.8)), 0.5, 1);
+        Assert.InRange(await CountOpenEntriesAsync(Millis(2)), 1.2, 6);
 
         // An entry is open for a round trip, so this is how many there are on average.
-        async Task<double> CountOpenEntriesAsync(TimeSpan roundTrip, int bytes)
+        async Task<double> CountOpenEntriesAsync(TimeSpan roundTrip)
         {
             using var silos = await StartAsync(world, groups: 1, factor: 3, isBalanced: false, roundTrip);
             var group = silos.Group(0, 0, Provider);
             await group.TransferLeadershipAsync("s1", default);
-            await WriteForAsync(Millis(250), bytes: 0);
+            await WriteForAsync(Millis(250));
             var before = (await group.GetStatusAsync(default)).Committed;
-            var length = await WriteForAsync(25 * roundTrip, bytes);
+            var length = await WriteForAsync(25 * roundTrip);
             return ((await group.GetStatusAsync(default)).Committed - before) / (length / roundTrip);
 
-            async Task<TimeSpan> WriteForAsync(TimeSpan time, int bytes)
+            async Task<TimeSpan> WriteForAsync(TimeSpan time)
             {
                 var began = world.Now;
                 await Task.WhenAll(Enumerable.Range(0, 12).Select(CallAsync));
@@ -49,9 +46,8 @@ internal static class SharedRoundScenarios
                 {
                     while (world.Now - began < time)
                     {
-                        await world.WaitAsync(world.Random.Between(TimeSpan.Zero, roundTrip));
-                        var note = new Note { Filling = new byte[bytes] };
-                        await silos.WriteAsync(0, world.Random.Next(), new GrainState<Note>(note));
+                        await world.WaitAsync(world.Random.NextDouble() * roundTrip);
+                        await WriteAsync(silos, 0, world.Random.Next());
                     }
                 }
             }

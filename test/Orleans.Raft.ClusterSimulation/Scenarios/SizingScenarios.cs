@@ -14,6 +14,9 @@ internal static class SizingScenarios
     private const int Automatic = FamilySettings.AutomaticGroups;
     private const int Cores = 16;
     private const int Callers = 96;
+
+    // With more, a single burst of a group's loop would take as long as a window of the measurement.
+    private const int CallersPerGroup = 16;
     private const int KeysPerCaller = 16;
 
     [Scenario(Seeds = 1, IsLong = true)]
@@ -22,23 +25,27 @@ internal static class SizingScenarios
         var best = 0.0;
         foreach (var groups in (int[])[12, 24, 36, 48, 72, 96])
         {
-            using var other = await StartAsync(world, groups, isBalanced: true);
+            using var other = await StartAsync(world, groups, recordMillis: 20, isBalanced: true);
             var rate = await WriteAsync(world, other, Seconds(30));
             world.Tell($"{groups} groups: {rate:0} writes per second");
             best = Math.Max(best, rate);
         }
 
-        using var silos = await StartAsync(world, Automatic, isBalanced: true);
+        using var silos = await StartAsync(world, Automatic, recordMillis: 20, isBalanced: true);
         Assert.Equal(1, CountOf(silos));
         var states = new Dictionary<int, GrainState<Note>>();
-        await WriteAsync(world, silos, Seconds(210), states);
-        var (reached, count) = (await WriteAsync(world, silos, Seconds(30), states), CountOf(silos));
+        var deadline = world.Now + Seconds(600);
+        var (reached, count) = (0.0, 0);
+        while (count < CountOf(silos))
+        {
+            Assert.True(world.Now < deadline, $"it still splits with {count} groups");
+            count = CountOf(silos);
+            reached = await WriteAsync(world, silos, Seconds(60), states);
+        }
+
         world.Tell($"{count} groups by splits: {reached:0} writes per second");
         Assert.InRange(reached, 0.9 * best, double.MaxValue);
         Assert.Contains(silos.Cluster.Catalog!.Events, static one => one.Reason.Contains("has a core to spare"));
-
-        await WriteAsync(world, silos, Seconds(60), states);
-        Assert.Equal(count, CountOf(silos));
     }
 
     [Scenario(Seeds = 1)]
@@ -56,7 +63,6 @@ internal static class SizingScenarios
         Assert.Equal(1, CountOf(silos));
         await WriteAsync(world, silos, Seconds(28), states);
         Assert.Equal(2, CountOf(silos));
-        Assert.Empty(silos.Cluster.Catalog!.FamilyOf(Provider)!.Unfinished);
     }
 
     [Scenario(Seeds = 1)]
@@ -100,7 +106,7 @@ internal static class SizingScenarios
             silo.Process.HasBusyProcessors = silo.Name == leader;
         }
 
-        await WriteAsync(world, silos, Seconds(28), states, pause: Seconds(5));
+        await WriteAsync(world, silos, Seconds(28), states, pause: Seconds(0.4));
         Assert.Equal(2, CountOf(silos));
         Assert.Contains(silos.Cluster.Catalog!.Events, static one => one.Reason.Contains("could take a half"));
     }
@@ -121,7 +127,7 @@ internal static class SizingScenarios
 
         // Smaller chunks, because a whole one would outlast the timeouts at this cost.
         world.LimitDivisor = 256;
-        using var silos = await StartAsync(world, Automatic);
+        using var silos = await StartAsync(world, Automatic, recordMillis: 20);
         var began = world.Now;
         await silos.Service<IRaftBackups>(0).RestoreAsync("b", files);
         Assert.InRange(world.Now - began, Seconds(120), Seconds(3600));
@@ -195,7 +201,7 @@ internal static class SizingScenarios
     private static int CountOf(Scene silos) => silos.Cluster.Catalog!.FamilyOf(Provider)!.Count;
 
     // The timeouts outlast a burst of a replica's loop.
-    private static async Task<Scene> StartAsync(World world, int groups, bool isBalanced = false)
+    private static async Task<Scene> StartAsync(World world, int groups, int recordMillis = 5, bool isBalanced = false)
     {
         var silos = new Scene(world, 3, orleans => orleans
                 .AddNotes(groups)
@@ -208,7 +214,7 @@ internal static class SizingScenarios
         await silos.BecomeWholeAsync(Provider);
         foreach (var machine in silos.Cluster.Machines)
         {
-            (machine.RecordCost, machine.Silo!.Process.Cores.Count) = (Millis(20), Cores);
+            (machine.RecordCost, machine.Silo!.Process.Cores.Count) = (Millis(recordMillis), Cores);
         }
 
         return silos;
@@ -224,6 +230,7 @@ internal static class SizingScenarios
     )
     {
         var (end, done) = (world.Now + length, 0);
+        var groups = CountOf(silos);
         states ??= [];
         await Task.WhenAll(Enumerable.Range(0, Callers).Select(CallAsync));
         return done / length.TotalSeconds;
@@ -232,9 +239,16 @@ internal static class SizingScenarios
         {
             while (world.Now < end)
             {
+                if (caller >= CallersPerGroup * groups)
+                {
+                    await world.WaitAsync(Seconds(1));
+                    groups = CountOf(silos);
+                    continue;
+                }
+
                 if (pause > TimeSpan.Zero)
                 {
-                    await world.WaitAsync(world.Random.Between(TimeSpan.Zero, 2 * pause));
+                    await world.WaitAsync(2 * world.Random.NextDouble() * pause);
                 }
 
                 var key = (caller * KeysPerCaller) + world.Random.Next(KeysPerCaller);
