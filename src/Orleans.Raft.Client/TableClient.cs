@@ -23,6 +23,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
     // The group whose table was read; empty before the first time.
     private Guid _group;
     private volatile string _preferred = "";
+    private volatile bool _hasPreferredOwn;
 
     // The last failure since a success that was more than silence, such as a refused secret.
     private string _cause = "";
@@ -110,6 +111,7 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         Func<Answer, Task>? onRetry = null
     )
     {
+        PreferOwnOnce();
         var pauses = 0;
         var redirected = "";
         var isRepeated = false;
@@ -164,6 +166,18 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
             {
                 throw Late(kind);
             }
+        }
+    }
+
+    // A silo's first requests come before its own voter is ready, and it would stay with the voter that answered them.
+    // That costs two more messages for each renewal of its lease. If the own voter fails later, it may be cut off, and
+    // is not tried first again.
+    private void PreferOwnOnce()
+    {
+        if (!_hasPreferredOwn && servers().FirstOrDefault(static server => server.IsReadyHere) is { } own)
+        {
+            _hasPreferredOwn = true;
+            _preferred = own.Name;
         }
     }
 

@@ -152,6 +152,9 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
     /// <summary>Whether it votes and knows a leader.</summary>
     public bool HasLeader => Replica?.WhyNotReady(long.MaxValue) is null && Replica is not null;
 
+    /// <inheritdoc/>
+    public bool IsReadyHere => HasLeader;
+
     /// <summary>Whether it leads the group.</summary>
     public bool IsLeader => Replica is { IsLeader: true };
 
@@ -712,6 +715,10 @@ internal sealed partial class Voter : ILocalVoter, ITransportHandler
             },
             TickInterval = settings.Tick,
             ElectionTicks = settings.ElectionTicks,
+
+            // This group never sleeps, so its next heartbeat can carry a receipt. That must arrive before the sender
+            // probes, which it does after an eighth of the election timeout.
+            ReceiptTicks = Math.Clamp(settings.ElectionTicks / 10, 1, VoterSettings.HeartbeatTicks),
             RequestTimeout = settings.RequestTimeout,
             ReplacementDelay = settings.ReplacementDelay,
             AnyLeadsFirst = true,

@@ -590,6 +590,7 @@ internal sealed partial class RaftSilo
             },
             Deadline = _settings.ElectionTimeout / 2,
             BeatInterval = _settings.TickInterval,
+            ReceiptTicks = _settings.ReceiptTicks,
             MaxBatchBytes = _settings.MaxEntryBytes,
             MaxFrameBytes = _settings.MaxFrameBytes,
             WindowBytes = _settings.WindowBytes,

@@ -135,6 +135,9 @@ internal sealed record RaftSiloSettings
     /// <inheritdoc cref="SiloSettings.GivesHints"/>
     public bool GivesHints { get; init; } = true;
 
+    /// <inheritdoc cref="ChannelSettings.ReceiptTicks"/>
+    public int ReceiptTicks { get; init; } = 1;
+
     /// <summary>Ticks without work after which a group sleeps; 0 for never.</summary>
     public int SleepAfterTicks { get; init; }
 

@@ -302,7 +302,7 @@ internal sealed class ChannelSender
             // soon.
             _stretch = stretch > 1 && hasAddress && _peerLoad.KeepsUp && _settings.Load().KeepsUp ? stretch : 1;
             if (
-                _received.OnTick()
+                _received.OnTick(_settings.ReceiptTicks)
                 || _control.Count + _load.Count > 0
                 || (_open.Count == 0 && (_peerIncarnation.IsDefault || now - _lastSent >= IdleInterval))
             )
@@ -715,10 +715,11 @@ internal sealed class ChannelSender
         return isFreed;
     }
 
-    // A receipt that was not requested may wait for the peer's next tick.
+    // A receipt that was not requested may wait for the peer's ticks.
     private void RecordTrip_Locked(in InFlightBatch batch, TimeSpan now)
     {
-        var allowed = batch.WantsReceipt || batch.IsHeartbeat ? TimeSpan.Zero : _settings.BeatInterval;
+        var isRequested = batch.WantsReceipt || batch.IsHeartbeat;
+        var allowed = isRequested ? TimeSpan.Zero : _settings.BeatInterval * _settings.ReceiptTicks;
         _slow.OnAnswer(now, (now - batch.SentAt - allowed) / SizeOf(batch.LoadBytes), _flow.NetworkDelay);
     }
 

@@ -29,6 +29,9 @@ internal sealed record ChannelSettings
     public TimeSpan IdleInterval =>
         BeatInterval * (Phase() == SiloShutdownPhase.Running ? Math.Clamp(Deadline / BeatInterval / 2, 1, 5) : 1);
 
+    /// <summary>Ticks for which a receipt waits for a batch to ride on, unless the peer has asked for it.</summary>
+    public int ReceiptTicks { get; init; } = 1;
+
     /// <summary>Batches on their way at once.</summary>
     public int MaxInFlight { get; init; } = 4;
 

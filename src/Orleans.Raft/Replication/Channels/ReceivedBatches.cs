@@ -4,12 +4,12 @@ namespace Orleans.Raft.Replication;
 
 /// <summary>
 /// What has arrived from the peer of a channel, as the batches to it say. A receipt rides on the next batch; where none
-/// goes soon it has one of its own: at once if the peer waits for it, else with the next tick. Used under the channel's
-/// lock.
+/// goes soon it has one of its own: at once if the peer waits for it, else with a tick. Used under the channel's lock.
 /// </summary>
 internal sealed class ReceivedBatches
 {
     private ChannelReceipt _receipt;
+    private int _dueTicks;
 
     /// <summary>The peer's incarnation; default before its first batch.</summary>
     public StoreIdentity From { get; private set; }
@@ -52,9 +52,18 @@ internal sealed class ReceivedBatches
     public ChannelReceipt Take()
     {
         IsDue = IsUrgent = false;
+        _dueTicks = 0;
         return _receipt;
     }
 
-    /// <summary>A tick: a receipt that has found no batch to ride on is urgent now. True if there is one.</summary>
-    public bool OnTick() => IsUrgent |= IsDue;
+    /// <summary>A tick: a receipt that has found no batch for so many ticks is urgent. True if there is one.</summary>
+    public bool OnTick(int mostTicks)
+    {
+        if (IsDue && ++_dueTicks >= mostTicks)
+        {
+            IsUrgent = true;
+        }
+
+        return IsUrgent;
+    }
 }

@@ -48,6 +48,24 @@ public sealed class TableClientTests
         Assert.Equal(1, other.Asked);
     }
 
+    [Fact]
+    public async Task A_silo_turns_to_its_own_voter_once_that_is_ready_and_leaves_it_if_it_fails()
+    {
+        var (other, own) = (new Server("s1"), new Server("s2"));
+        var client = new TableClient(() => [other, own], TimeProvider.System);
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        await client.ChangeAsync(Alive(1), limit.Token);
+        own.IsReadyHere = true;
+        await client.ChangeAsync(Alive(2), limit.Token);
+        Assert.Equal((1, 1), (other.Asked, own.Asked));
+
+        own.Answers = static _ => new Answer(AnswerStatus.NotReady);
+        await client.ChangeAsync(Alive(3), limit.Token);
+        var asked = own.Asked;
+        await client.ChangeAsync(Alive(4), limit.Token);
+        Assert.Equal((3, asked), (other.Asked, own.Asked));
+    }
+
     // As one that is cut off from the others, or that the replacement has removed from the group.
     [Fact]
     public async Task A_replacement_is_not_left_to_a_voter_that_stays_busy()
@@ -154,6 +172,8 @@ public sealed class TableClientTests
         public int Asked { get; private set; }
 
         public bool IsSilent { get; set; }
+
+        public bool IsReadyHere { get; set; }
 
         public Func<ReadOnlyMemory<byte>, Answer> Answers { get; set; } =
             static _ => new Answer(AnswerStatus.Ok) { Body = new TableOutcome(TableResult.Done).Encode() };

@@ -546,6 +546,21 @@ public sealed class ChannelTests
     }
 
     [Fact]
+    public void A_receipt_that_may_wait_two_ticks_counts_them_from_the_oldest_batch_that_lacks_it()
+    {
+        var received = new ReceivedBatches();
+        for (var turn = 0; turn < 2; turn++)
+        {
+            Assert.False(received.OnTick(mostTicks: 2));
+            received.Add(default, new ChannelHeader { Sequence = (2 * turn) + 1 }, isRefused: false);
+            Assert.False(received.OnTick(mostTicks: 2));
+            received.Add(default, new ChannelHeader { Sequence = (2 * turn) + 2 }, isRefused: false);
+            Assert.True(received.OnTick(mostTicks: 2));
+            received.Take();
+        }
+    }
+
+    [Fact]
     public void A_lost_receipt_is_made_good_by_the_next_one()
     {
         Connect();
