@@ -153,7 +153,15 @@ internal sealed partial class CompiledRelease
         return new(
             "raft",
             options,
-            new("raft", new(own, IsDefault: false, Silo: null), router: null!, _services, NullLogger.Instance),
+            new(
+                "raft",
+                new(own, IsDefault: false, Silo: null),
+                router: null!,
+                new(_services.GetRequiredService<Serializer>(), _services),
+                new(_services),
+                TimeProvider.System,
+                NullLogger.Instance
+            ),
             _services
         );
     }
