@@ -31,6 +31,7 @@ internal sealed class MemberDigests
     // The paths of a cycle have no end. Those that one side does not reach are not compared.
     private const int MaxDepth = 12;
     private const int MaxPaths = 1024;
+    private const int MaxValues = 100_000;
 
     private const BindingFlags Declared =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
@@ -46,10 +47,15 @@ internal sealed class MemberDigests
     {
         _isReceiver = isReceiver;
         AddParts(new Place("", "the value", Depth: 0, HasOwnCode: false), [.. values.OfType<object>()]);
-        while (_found.Count < MaxPaths && _open.TryDequeue(out var next))
+        var seen = 0;
+        while (_found.Count < MaxPaths && seen < MaxValues && _open.TryDequeue(out var next))
         {
-            var digest = next.Values.Aggregate(0U, static (sum, value) => unchecked(sum + DigestOf(value)));
-            _found.TryAdd(HashOf(next.Place.Path), (digest, next.Place));
+            // Two classes with one name share their paths, and may come in any order.
+            var path = HashOf(next.Place.Path);
+            var before = _found.GetValueOrDefault(path).Digest;
+            var digest = next.Values.Aggregate(before, static (sum, value) => unchecked(sum + DigestOf(value)));
+            _found[path] = (digest, next.Place);
+            seen += next.Values.Count;
             if (next.Place.Depth < MaxDepth)
             {
                 AddParts(next.Place, next.Values);
@@ -106,7 +112,7 @@ internal sealed class MemberDigests
                 continue;
             }
 
-            // A member that the bytes lack may begin with the time or a random value.
+            // A member that the bytes lack may begin with a random value.
             again ??= new(readAgain(), isReceiver: true);
             if (again._found.GetValueOrDefault(path).Digest == own.Digest)
             {
@@ -164,20 +170,21 @@ internal sealed class MemberDigests
     private static uint DigestOf(object value)
     {
         var shape = ShapeOf(value.GetType());
-        if (shape.Members.Count > 0)
+        if (shape.Members.Count > 0 && !shape.IsCollection)
         {
             return 1;
         }
 
         return value switch
         {
-            _ when value is "" || value.Equals(shape.Default) => 0,
+            _ when value is "" || IsDefault(value) => 0,
             string text => HashOf(text),
             byte[] bytes => DigestOfBytes(bytes),
             Memory<byte> bytes => DigestOfBytes(bytes.Span),
             ReadOnlyMemory<byte> bytes => DigestOfBytes(bytes.Span),
             Enum choice => HashOf(choice.ToString("D")),
             float number => DigestOf((double)number),
+            double number when !double.IsInteger(number) => (uint)BitConverter.SingleToInt32Bits((float)number),
             decimal number => DigestOf((double)number),
             DateTime { Kind: DateTimeKind.Local } time => DigestOf(time.ToUniversalTime().Ticks),
             DateTime time => DigestOf(time.Ticks),
@@ -193,7 +200,9 @@ internal sealed class MemberDigests
 
     // The default of a struct such as ImmutableArray can't be enumerated.
     private static IEnumerable<object?> ElementsOf(object collection) =>
-        collection.Equals(ShapeOf(collection.GetType()).Default) ? [] : ((IEnumerable)collection).Cast<object?>();
+        IsDefault(collection) ? [] : ((IEnumerable)collection).Cast<object?>();
+
+    private static bool IsDefault(object value) => ShapeOf(value.GetType()).Default?.Equals(value) is true;
 
     private void AddParts(Place place, List<object> values)
     {
@@ -228,8 +237,8 @@ internal sealed class MemberDigests
         }
     }
 
-    // An enum value is sent as its number, so the sender says which numbers its names have. It names each value that it
-    // sends, and the next one, which has moved if the receiver lacks the first for another reason than a new name.
+    // An enum value is sent as its number. The sender names each value that it sends (=), and the receiver must not have
+    // that name for another number. It also names the next one (~), which a receiver without the first would read.
     private void AddNames(Place place, Type type, List<Enum> sent)
     {
         var isFlags = type.IsDefined(typeof(FlagsAttribute));
@@ -243,9 +252,15 @@ internal sealed class MemberDigests
             }
 
             var isSent = sent.Exists(one => isFlags ? one.HasFlag(value) : one.Equals(value));
-            if (isSent || followsSent || _isReceiver)
+            var entry = (DigestOf(value), place with { HasOwnCode = false });
+            if (isSent || _isReceiver)
             {
-                _found.TryAdd(HashOf($"{place.Path}={name}"), (DigestOf(value), place with { HasOwnCode = false }));
+                _found.TryAdd(HashOf($"{place.Path}={name}"), entry);
+            }
+
+            if (_isReceiver ? isSent : followsSent)
+            {
+                _found.TryAdd(HashOf($"{place.Path}~{name}"), entry);
             }
 
             followsSent = isSent;
@@ -280,6 +295,8 @@ internal sealed class MemberDigests
     /// <summary>How the objects of a type are taken apart.</summary>
     private sealed class Shape
     {
+        private const long UnixSecondsOf2020 = 1_577_836_800;
+
         public Shape(Type type)
         {
             var lineage = new List<Type>();
@@ -307,6 +324,12 @@ internal sealed class MemberDigests
                 var generated = lineage.Where(static one => one.IsDefined(typeof(GenerateSerializerAttribute), false));
                 Members.AddRange(generated.SelectMany(MembersOf));
             }
+
+            // If the bytes lack a member that begins with the time, each process has another value for it.
+            if (Members.Count > 0 && Create(type) is { } fresh)
+            {
+                Members.RemoveAll(member => IsTime(member.ValueIn(fresh)));
+            }
         }
 
         public string Name { get; }
@@ -316,6 +339,31 @@ internal sealed class MemberDigests
         public bool IsCollection { get; }
 
         public List<Member> Members { get; } = [];
+
+        // As Orleans does before it reads the members.
+        private static object? Create(Type type)
+        {
+            try
+            {
+                return type.GetConstructor(Declared, Type.EmptyTypes)?.Invoke(null);
+            }
+            catch (TargetInvocationException)
+            {
+                // Then no object of this class was made that way.
+                return null;
+            }
+        }
+
+        private static bool IsTime(object? value) =>
+            value switch
+            {
+                DateTime time => time != default,
+                DateTimeOffset time => time != default,
+                DateOnly day => day != default,
+                TimeOnly time => time != default,
+                long number => number > UnixSecondsOf2020,
+                _ => false,
+            };
 
         private static IEnumerable<Member> MembersOf(Type level)
         {

@@ -1,4 +1,3 @@
-using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Serialization;
 using Orleans.Storage;
@@ -107,7 +106,13 @@ public sealed class RaftStateChange : IOnDeserialized
         }
 
         var state = Read<T>(serializer);
-        MemberDigests.Require(_digests, [state], () => [Read<T>(serializer)]);
+
+        // The digests are those of the grain's class, and not of Orleans' class around it.
+        if (Wrapper is null || Wrapper.StoredClassOf(typeof(T)) is not null)
+        {
+            MemberDigests.Require(_digests, [state], () => [Read<T>(serializer)]);
+        }
+
         return state;
     }
 
@@ -120,19 +125,23 @@ public sealed class RaftStateChange : IOnDeserialized
     /// <summary>Reads the state as its grain declares it, on a copy that a silo is about to send to a client.</summary>
     internal void AddDigests()
     {
-        var declared = _services?.GetKeyedService<DeclaredClassOf>(StorageName)?.Invoke(GrainId.Type, StateName);
-        if (declared is null || Kind is RaftStateChangeKind.Cleared)
-        {
-            return;
-        }
-
-        var asked = Wrapper?.IsLog is true ? typeof(List<>).MakeGenericType(declared) : declared;
-        var read = typeof(RaftStateChange).GetMethod(nameof(GetState), Type.EmptyTypes)!.MakeGenericMethod(asked);
         try
         {
-            _digests = MemberDigests.Of([read.Invoke(this, null)]);
+            var declared = _services?.GetKeyedService<DeclaredClassOf>(StorageName)?.Invoke(GrainId.Type, StateName);
+            if (declared is null || Kind is RaftStateChangeKind.Cleared)
+            {
+                return;
+            }
+
+            // A conversion changes values on purpose.
+            var asked = Wrapper?.IsLog is true ? typeof(List<>).MakeGenericType(declared) : declared;
+            if (VersionOf(asked) == (_serializer >> StateVersions.Shift) + 1)
+            {
+                var read = typeof(RaftStateChange).GetMethod(nameof(GetState), Type.EmptyTypes)!;
+                _digests = MemberDigests.Of([read.MakeGenericMethod(asked).Invoke(this, null)]);
+            }
         }
-        catch (TargetInvocationException)
+        catch (Exception exception) when (exception is not OutOfMemoryException)
         {
             // This silo has no values to compare. The client may not need the state, or may be able to read it.
         }
@@ -146,11 +155,10 @@ public sealed class RaftStateChange : IOnDeserialized
             : Wrapper.Read<T>(serializer, payload, GrainId, StateName);
     }
 
-    private int VersionOf<T>() =>
-        Wrapper?.StoredClassOf(typeof(T)) is { } stored ? StateVersions.Of(stored) : StateVersions.Of<T>();
+    private int VersionOf(Type asked) => StateVersions.Of(Wrapper?.StoredClassOf(asked) ?? asked);
 
     private IGrainStorageSerializer FindSerializer<T>() =>
-        _serializer == (Binary | (uint)(VersionOf<T>() - 1) << StateVersions.Shift) && _services is not null
+        _serializer == (Binary | (uint)(VersionOf(typeof(T)) - 1) << StateVersions.Shift) && _services is not null
             ? new OrleansGrainStorageSerializer(_services.GetRequiredService<Serializer>())
             : _services?.GetKeyedService<ISerializersById>(StorageName)?.SerializerOf(_serializer)
                 ?? throw new InvalidOperationException(

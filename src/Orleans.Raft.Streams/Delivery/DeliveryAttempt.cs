@@ -159,7 +159,9 @@ internal sealed class DeliveryAttempt(IOutgoingGrainCallContext call, PullingAge
             throw unreadable;
         }
 
-        call.Request.SetArgument(2, call.TargetId.IsClient() ? sent.WithDigests() : sent);
+        // A silo's own client has the silo's classes.
+        var isExternal = call.TargetId.IsClient() && !call.TargetId.Key.AsSpan().StartsWith("hosted-"u8);
+        call.Request.SetArgument(2, isExternal ? sent.WithDigests() : sent);
         call.Request.SetArgument(3, (History is { HasSkipped: true } history ? history.Handshake : _handshake)!);
         OrleansStreaming.Replace(call, new LongTimeoutRequest(call.Request, monitor.LongestCall));
         var sending = send();

@@ -29,6 +29,7 @@ public sealed class MemberDigestTests
         ),
         new("enum value inserted", "V", "new() { V = E.B }", Stage + "{ A, B }", Stage + "{ A, X, B }"),
         new("enum value unknown", "V", "new() { V = E.X }", Stage + "{ A, X, B }", Stage + "{ A, B }"),
+        new("enum value before a moved one", null, "new() { V = E.A }", Stage + "{ A, B }", Stage + "{ A, X, B }"),
         new("enum value renamed", null, "new() { V = E.B }", Stage + "{ A, B }", Stage + "{ A, X, C }"),
         new(
             "member of one subclass",
@@ -38,6 +39,13 @@ public sealed class MemberDigestTests
             Shapes + "}"
         ),
         new("member that is not stored", null, Paid, Stamped, Stamped),
+        new(
+            "member that begins with the time",
+            null,
+            "new() { At = new DateTime(2001, 1, 1) }",
+            "[G] class S { [0] DateTime At {;} }",
+            "[G] class S { [1] DateTime At {;} = DateTime.Today; }"
+        ),
         new("member set aside", null, Paid, Cents, "[G] class S { [0] int OldCents {;} [1] decimal Cents {;} }"),
         new(
             "setter that limits",
