@@ -568,6 +568,14 @@ public sealed class LayoutTests
         Private("cache that is handed out", ".--", "public List<int> P => _p ??= [.. V]; public void Use() { }"),
         Private("cache that is added to", ".--", "public bool Use() { (_p ??= [.. V]).Add(5); return true; }"),
         Private("cache of an argument", ".--", "public bool Use(int n = 5) => (_p ??= [n, .. V]).Contains(1);"),
+        new(
+            "cache of objects",
+            ".--",
+            "new() { V = [1] }",
+            Holding("List<int>"),
+            "[G] class S { [0] List<int> V {;} Dictionary<int, int[]> _p; "
+                + "public object Get(int n) => (_p ??= V.ToDictionary(v => v, v => new int[1]))[n]; }"
+        ),
         Private("cache of chance", ".--", "public bool Use() => (_p ??= [Random.Shared.Next(), .. V]).Contains(1);"),
         Private(
             "field behind an ignored property",

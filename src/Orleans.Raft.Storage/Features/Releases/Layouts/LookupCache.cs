@@ -16,14 +16,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// </remarks>
 internal static class LookupCache
 {
-    private static readonly string[] Lookups =
-    [
-        "Contains",
-        "ContainsKey",
-        "TryGetValue",
-        "GetValueOrDefault",
-        "get_Item",
-    ];
+    private static readonly string[] Checks = ["Contains", "ContainsKey"];
+    private static readonly string[] Lookups = [.. Checks, "TryGetValue", "GetValueOrDefault", "get_Item"];
 
     /// <summary>Whether a field is one, in a class that stores some other fields.</summary>
     public static bool Is(FieldInfo field, HashSet<FieldInfo> stored)
@@ -49,7 +43,7 @@ internal static class LookupCache
                 return false;
             }
 
-            if (!IsLookup(method, code[(store + 1)..]))
+            if (!IsLookup(method, field, code[(store + 1)..]))
             {
                 return false;
             }
@@ -83,18 +77,22 @@ internal static class LookupCache
             && !reached.Exists(InitialValues.IsSource);
     }
 
-    private static bool IsLookup(MethodBase method, List<Instruction> code)
+    private static bool IsLookup(MethodBase method, FieldInfo cache, List<Instruction> code)
     {
         if (method is not MethodInfo query || StateShapes.ElementOf(query.ReturnType) is not null)
         {
             return false;
         }
 
+        // A caller could change an object that it gets from the cache.
+        var allowed = Array.TrueForAll(cache.FieldType.GenericTypeArguments, IsPlain) ? Lookups : Checks;
         var calls = code.Select(static one => one.Operand).OfType<MethodBase>().ToList();
         return calls.Count > 0
-            && calls.TrueForAll(static one => Lookups.Contains(one.Name))
+            && calls.TrueForAll(one => allowed.Contains(one.Name))
             && !code.Exists(static one => one.Code == OpCodes.Stfld);
     }
+
+    private static bool IsPlain(Type type) => type == typeof(Guid) || Type.GetTypeCode(type) is not TypeCode.Object;
 
     private static bool Uses(Instruction instruction, FieldInfo field) =>
         instruction.Operand is FieldInfo used && used.HasSameMetadataDefinitionAs(field);
