@@ -27,9 +27,6 @@ internal sealed class IndexTotals(ColumnShape[] columns, TotalsPlan plan)
     /// <summary>About the size of <see cref="Encode"/>.</summary>
     public int Bytes { get; private set; }
 
-    /// <summary>The number of entries in all totals.</summary>
-    public long Entries => _totals.Values.Sum(static total => total.Entries);
-
     /// <summary>The totals by their encoded values, in the order of the index.</summary>
     public IEnumerable<KeyValuePair<byte[], Total>> InOrder => _totals.OrderBy(static one => one.Key, IndexKey.Order);
 

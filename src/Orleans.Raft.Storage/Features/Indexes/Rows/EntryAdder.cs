@@ -116,6 +116,7 @@ internal sealed class EntryAdder(
     {
         var totals = new IndexTotals(_columns, read.Plan);
         var entries = 0;
+        var isLong = false;
         foreach (var (key, included) in rows.ScanBorrowed(from, to))
         {
             if (entries == _blockEntries && _kept.IsOn)
@@ -125,6 +126,7 @@ internal sealed class EntryAdder(
                 from = end;
                 totals = new IndexTotals(_columns, read.Plan);
                 entries = 0;
+                isLong = true;
             }
 
             if (IsAtLimit || totals.Bytes >= read.MaxBytes)
@@ -137,8 +139,8 @@ internal sealed class EntryAdder(
             entries++;
         }
 
-        // Reports repeat their ranges, such as a tenant's. But the many short ranges would crowd the long ones out.
-        if (endsAtBlock || Totals.Entries >= _blockEntries)
+        // Reports repeat their ranges, such as a tenant's. But short or moving ones would fill the cache with crumbs.
+        if (endsAtBlock || isLong)
         {
             Keep(from, to, totals, []);
         }
