@@ -167,6 +167,12 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
         var own = new List<OwnReplica>(groups.Count);
         for (var at = 0; at < groups.Count; at++)
         {
+            // The read of the single group refuses it, and names the remedy.
+            if (EmptiedGroups.Contains(raft.Catalog, groups[at]))
+            {
+                continue;
+            }
+
             if (raft.TryFind(groups[at], out var group) && MayServe(group) && group.Replica is { } replica)
             {
                 own.Add(new OwnReplica(at, group, replica));
