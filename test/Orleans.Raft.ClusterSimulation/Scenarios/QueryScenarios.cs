@@ -191,16 +191,30 @@ internal static class QueryScenarios
         var items = new Item[States];
         await Task.WhenAll(Enumerable.Range(0, States).Select(MoveAsync));
 
+        (Func<RaftQuery<Item>, Task<double>> Ask, Func<int[], double> Expected)[] others =
+        [
+            (static query => query.SumAsync<double>("rank"), static ranks => Tags * ranks.Sum()),
+            (static async query => (await query.AverageAsync<double>("rank"))!.Value, static ranks => ranks.Average()),
+            (static async query => (await query.MinAsync<int>("rank"))!.Value, static ranks => ranks.Min()),
+            (static async query => (await query.MaxAsync<int>("rank"))!.Value, static ranks => ranks.Max()),
+            (
+                static async query =>
+                    (await query.GroupByNext<string>().SumAsync<int>("rank")).Sum(static one => one.Value),
+                static ranks => Tags * ranks.Sum()
+            ),
+        ];
         var judged = 0;
         for (var faults = HarmAsync(); !faults.IsCompletedSuccessfully; await world.WaitAsync(Millis(150)))
         {
             var moves = Task.WhenAll(Enumerable.Range(world.Random.Next(States - 4), 4).Select(MoveAsync));
+            var ranks = Array.ConvertAll(items, static item => item.Rank);
+            var (ask, expected) = others[judged % others.Length];
             var count = AskAsync(static query => query.CountAsync());
-            var sum = AskAsync(static query => query.SumAsync<long>("rank"));
-            var outcomes = await Task.WhenAll(Outcomes.OfAsync(count), Outcomes.OfAsync(sum));
+            var other = AskAsync(ask);
+            var outcomes = await Task.WhenAll(Outcomes.OfAsync(count), Outcomes.OfAsync(other));
             if (outcomes is [Outcome.Done, Outcome.Done])
             {
-                Assert.Equal((States * Tags, Tags * items.Sum(static item => item.Rank)), (await count, await sum));
+                Assert.Equal((States * Tags, expected(ranks)), (await count, await other));
                 judged++;
             }
 
