@@ -90,7 +90,10 @@ internal sealed class SiloReporter(
             },
             MaxGroupBytes = placement.MaxGroupBytes,
             Processors = Platform.Current.Processors,
-            HasSpareProcessor = Platform.Current is { LacksProcessors: false } or { HasIdleCores: true, Processors: 1 },
+            HasSpareProcessor =
+                Platform.Current
+                    is { LacksProcessors: false, IsMachineBusy: false }
+                        or { HasIdleCores: true, Processors: 1 },
             IsWarmingUp = Loads.IsWarmingUp,
             IsInService = IsInService,
             SteadyTicks = steadyFor.Ticks,
