@@ -117,14 +117,15 @@ internal sealed class TableClient(Func<IReadOnlyList<ITableServer>> servers, Tim
         var isRepeated = false;
         for (var attempt = 1; ; attempt++)
         {
-            var server = Choose(redirected.Length > 0 ? redirected : _preferred, attempt);
+            var preferred = _preferred;
+            var server = Choose(redirected.Length > 0 ? redirected : preferred, attempt);
             var answer = server is null
                 ? Answer.NotReady("no voter is known")
                 : await TryAsync(server, kind, body(attempt), cancellationToken).ConfigureAwait(false);
             switch (answer.Status)
             {
                 case AnswerStatus.Ok:
-                    if (redirected.Length == 0)
+                    if (redirected.Length == 0 && _preferred == preferred)
                     {
                         _preferred = server!.Name;
                     }
