@@ -58,6 +58,7 @@ public sealed class RigTests(ITestOutputHelper output)
         Requires.Command("nft", "nftables");
         await using var network = await RigNetwork.CreateAsync(3);
         await using var rig = new SiloRig(output.WriteLine) { Network = network };
+        rig.Settings["Orleans:GrainStorage:raft:Groups"] = "3";
         await rig.StartAsync(1, 2, 3);
         await rig.ConnectAsync();
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });

@@ -27,7 +27,7 @@ internal sealed class JournalsBenchmark : IBenchmark
             arguments.DataDirectory,
             16,
             inMemory: false,
-            silo => silo.AddRaftJournalStorage()
+            silo => silo.AddRaftJournalStorage(static journals => journals.Groups = 16)
         );
         var services = cluster.Hosts[0].Services;
         await using var states = new States(services.GetRequiredKeyedService<IGrainStorage>("raft"));

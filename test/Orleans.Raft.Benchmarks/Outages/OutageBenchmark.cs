@@ -86,6 +86,9 @@ internal sealed class OutageBenchmark : IBenchmark
         await using var network =
             !onRedis && arguments.Rest.Contains("--network") ? await RigNetwork.CreateAsync(3) : null;
         await using var rig = new SiloRig(log.WriteLine, arguments.DataDirectory) { Network = network };
+
+        // So each victim leads some of the states.
+        rig.Settings["Orleans:GrainStorage:raft:Groups"] = "3";
         foreach (var setting in row.Settings.Concat(arguments.Option("--set")?.Split(',') ?? []))
         {
             rig.Settings[setting.Split('=')[0]] = setting[(setting.IndexOf('=') + 1)..];

@@ -41,6 +41,10 @@ public sealed class OneProcessPerNodeTests(ITestOutputHelper output)
         await nodes.Start(0).WaitUntilRunningAsync();
         Assert.Equal("first", await nodes[0].Client.GetStringAsync("/kv/key0"));
 
+        // The node that is paused leads the group.
+        var console = $"{nodes.AddressOf(1)}admin";
+        await Child.RunAsync(Programs.Tool, "group", "transfer", "raft/0", "--to", "n2", "--url", console);
+
         // Requests that are on their way when it is paused, and when it is declared dead, are answered, too.
         using var enough = new CancellationTokenSource();
         var asking = Enumerable
