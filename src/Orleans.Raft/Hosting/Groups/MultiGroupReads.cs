@@ -1,3 +1,4 @@
+using Orleans.Raft.Cluster;
 using Orleans.Raft.Core;
 using Orleans.Raft.Replication;
 
