@@ -47,6 +47,7 @@ internal static class SiloServices
             .AddSingleton<ILoggerFactory>(new SimLogger(machine.Cluster, ""))
             .AddSingleton(typeof(ILogger<>), typeof(Logger<>));
         services.AddSingleton(Serializer).AddSingleton(Serialization.GetRequiredService<IActivatorProvider>());
+        services.AddSingleton(Serialization.GetRequiredService<Orleans.Serialization.TypeSystem.TypeConverter>());
         var activations = new SimActivations();
         services.AddSingleton(activations).AddSingleton<ILocalActivations>(activations);
         services.AddSingleton<IGrainContextAccessor, SimActivation.Accessor>();
