@@ -57,7 +57,7 @@ internal sealed class GroupLoads(RaftSiloSettings settings, GroupRegistry groups
     private static readonly TimeSpan WarmUpTime = TimeSpan.FromMinutes(5);
 
     private readonly ConcurrentDictionary<RaftGroupId, Watch> _watches = [];
-    private readonly TimeSpan _warmAt = settings.Clock.Now + (hasRestarted ? WarmUpTime : TimeSpan.Zero);
+    private readonly Deadline _warm = Deadline.After(hasRestarted ? WarmUpTime : TimeSpan.Zero, settings.Time);
     private TimeSpan _began = settings.Clock.Now;
     private TimeSpan _compiled = Platform.Current.CompilingTime;
     private int _looks;
@@ -65,7 +65,7 @@ internal sealed class GroupLoads(RaftSiloSettings settings, GroupRegistry groups
     private int _crowdedLooks;
 
     /// <summary>Whether the silo has restarted in the last minutes.</summary>
-    public bool IsWarmingUp => settings.Clock.Now < _warmAt;
+    public bool IsWarmingUp => !_warm.HasPassed;
 
     /// <summary>Judges a group by its last windows. Null unless they call for a split.</summary>
     /// <param name="all">The windows, the oldest first.</param>
