@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Reflection;
 
 namespace Orleans.Raft;
@@ -23,6 +24,8 @@ internal static class StateVersions
     /// <summary>The version less 1 is combined, by exclusive or, with the bits of an id from this one on.</summary>
     public const int Shift = 12;
 
+    private static readonly ConcurrentDictionary<Type, int> Found = new();
+
     /// <summary>The application's class in one that a grain storage gets.</summary>
     public static Type ClassIn(Type stored) =>
         stored
@@ -36,15 +39,17 @@ internal static class StateVersions
             : stored;
 
     /// <exception cref="ArgumentException">The attribute has a version outside the range.</exception>
-    public static int Of(Type stored) =>
-        (ClassIn(stored).GetCustomAttribute<RaftStateVersionAttribute>()?.Version ?? 1)
-            is >= 1
-                and <= Max
-                and var version
-            ? version
-            : throw new ArgumentException($"The [RaftStateVersion] of {ClassIn(stored)} must be from 1 to {Max}.");
+    public static int Of(Type stored) => Found.GetOrAdd(stored, Find);
 
     public static int Of<T>() => Cached<T>.Version is > 0 and var known ? known : Cached<T>.Version = Of(typeof(T));
+
+    private static int Find(Type stored)
+    {
+        var version = ClassIn(stored).GetCustomAttribute<RaftStateVersionAttribute>()?.Version ?? 1;
+        return version is >= 1 and <= Max
+            ? version
+            : throw new ArgumentException($"The [RaftStateVersion] of {ClassIn(stored)} must be from 1 to {Max}.");
+    }
 
     private static class Cached<T>
     {
