@@ -8,6 +8,7 @@ using Orleans.Providers;
 using Orleans.Raft.Storage.Import;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.States;
+using Orleans.Serialization.WireProtocol;
 
 namespace Orleans.Raft.Admin;
 
@@ -25,6 +26,9 @@ internal readonly record struct ShownClass(Type? Type, PropertyInfo? Content);
 /// </summary>
 internal static class StateJson
 {
+    private const string UnknownType =
+        "The state's type is not known, because no grain class in this silo declares this state.";
+
     private const BindingFlags Members = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
     private static readonly ConcurrentDictionary<Type, DeclaredState[]> Declared = new();
@@ -71,6 +75,12 @@ internal static class StateJson
             return (content is null ? stored : MemberOf(stored, content.Name), type, null);
         }
 
+        // An export would otherwise pay for an exception with each such state.
+        if (type is null && record.SerializerId.IsBinary && OmitsItsType(record.Payload.Span))
+        {
+            return (null, null, UnknownType);
+        }
+
         try
         {
             var state = Deserialize(record, type ?? typeof(object));
@@ -89,7 +99,7 @@ internal static class StateJson
             // Without a declared type, reading succeeds only if the payload happens to name its own.
         }
 
-        return (null, null, "The state's type is not known, because no grain class in this silo declares this state.");
+        return (null, null, UnknownType);
     }
 
     /// <summary>The grain's own class within JSON of Orleans' class around it; null if the JSON is not that.</summary>
@@ -136,6 +146,10 @@ internal static class StateJson
             return null;
         }
     }
+
+    private static bool OmitsItsType(ReadOnlySpan<byte> binary) =>
+        binary is [var first, ..]
+        && new Tag(first) is { WireType: WireType.TagDelimited, SchemaType: SchemaType.Expected };
 
     // A serializer may have a policy for names. Without the member, the whole is shown.
     private static JsonElement MemberOf(JsonElement whole, string name)
