@@ -278,11 +278,12 @@ internal static class Diagnosis
             ),
             _ => Finding.Degraded(
                 $"The silo {name} {(silo.State is SiloState.Dead ? "is down" : "does not answer")}.",
-                isIrreplaceable ? Remedies.StartAgain(name)
-                    : silo.IsVoter && copies.Voters.LacksSpare ? AdviseSpare(name, input.Silos)
-                    : Remedies.SiloDown(name)
+                isIrreplaceable ? Remedies.StartAgain(name) : AdviseReplacement()
             ),
         };
+
+        Remedy AdviseReplacement() =>
+            silo.IsVoter && copies.Voters.LacksSpare ? AdviseSpare(name, input.Silos) : Remedies.SiloDown(name);
     }
 
     private static string Describe(string start, IReadOnlyList<RaftGroupId> groups) =>

@@ -78,11 +78,23 @@ internal sealed record HealthInput(ReplicaFindings Copies, IReadOnlyList<SiloHea
     /// The remedy for a silo that lacks a majority while silos that it misses show signs of life; otherwise null. They
     /// may serve callers without it, so no recovery is advised.
     /// </summary>
-    public Remedy? Isolation =>
-        IsShutOut
-            ? Diagnosis.AdviseRejected(Rejections)
-            : Outages.OfUnreached(Copies, IsTableSilent ? Voters : null)
-                ?? (Lost.Count > 0 && Unreached.Any() ? Remedies.Unreached(MessageText.List(Unreached)) : null);
+    public Remedy? Isolation
+    {
+        get
+        {
+            if (IsShutOut)
+            {
+                return Diagnosis.AdviseRejected(Rejections);
+            }
+
+            if (Outages.OfUnreached(Copies, IsTableSilent ? Voters : null) is { } remedy)
+            {
+                return remedy;
+            }
+
+            return Lost.Count > 0 && Unreached.Any() ? Remedies.Unreached(MessageText.List(Unreached)) : null;
+        }
+    }
 
     /// <summary>What must be done before any command can change the cluster; null if nothing.</summary>
     public Remedy? Precondition =>

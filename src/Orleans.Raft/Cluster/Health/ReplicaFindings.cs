@@ -402,12 +402,13 @@ internal sealed record ReplicaFindings(
             return $"does not run its replica of {group}";
         }
 
-        return $"has a replica of {group} that is not working: "
-            + (
-                report.Fault.Length > 0 ? report.Fault
-                : report.HeldUp.Length > 0 ? report.HeldUp
-                : "has no vote yet"
-            ).Split('\n')[0];
+        var cause = report.Fault.Length > 0 ? report.Fault : report.HeldUp;
+        if (cause.Length == 0)
+        {
+            cause = "has no vote yet";
+        }
+
+        return $"has a replica of {group} that is not working: {cause.Split('\n')[0]}";
     }
 
     // A silo that was lost with release 0.1.0 has no holder setting. If its name may make it a holder, it is not reported.

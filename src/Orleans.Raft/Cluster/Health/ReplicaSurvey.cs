@@ -306,9 +306,12 @@ internal sealed class ReplicaSurvey(
             CatalogGroups.Placements(round.Asked).Sum(static one => one.Replicas.Length),
             workers: answers.Keys.Except(_seen.Silos.Keys).Count()
         );
-        return rest > TimeSpan.Zero && !IsSurveyor(round.Asked) ? round with { Rest = new(rest, gone, Find()) }
-            : mayShare ? round with { Shared = new(() => FindingsCodec.Encode(Find())) }
-            : round;
+        if (rest > TimeSpan.Zero && !IsSurveyor(round.Asked))
+        {
+            return round with { Rest = new(rest, gone, Find()) };
+        }
+
+        return mayShare ? round with { Shared = new(() => FindingsCodec.Encode(Find())) } : round;
     }
 
     private sealed record Round(TimeSpan Began, Catalog Asked)

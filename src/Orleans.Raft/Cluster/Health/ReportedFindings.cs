@@ -105,11 +105,19 @@ internal static class ReportedFindings
             yield return Finding.Unavailable(
                 $"Writes fail in {MessageText.Count(unwritable.Length, "group")}: {MessageText.List(unwritable.Select(static one => one.Group))}. "
                     + $"Too few of their replicas can write: {MessageText.List(disks.Select(static one => one.Text))}.",
-                first.Facts.LacksFiles ? Remedies.OpenFiles(first.Silo)
-                    : first.Facts.IsShort ? Remedies.DiskFull(first.Silo)
-                    : Remedies.DiskHangs(first.Silo)
+                AdviseDisk(first.Silo, first.Facts)
             );
         }
+    }
+
+    private static Remedy AdviseDisk(string silo, SiloFacts facts)
+    {
+        if (facts.LacksFiles)
+        {
+            return Remedies.OpenFiles(silo);
+        }
+
+        return facts.IsShort ? Remedies.DiskFull(silo) : Remedies.DiskHangs(silo);
     }
 
     // A silo that stops fails its own calls on purpose.

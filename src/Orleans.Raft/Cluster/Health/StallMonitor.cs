@@ -88,14 +88,27 @@ internal sealed partial class StallMonitor(RaftSiloSettings settings)
         }
     }
 
+    private (string Cause, Remedy Remedy) Explain(TimeSpan late, ProcessPause pause)
+    {
+        if (pause.Within(late + Interval) >= late / 2)
+        {
+            var cause = pause.IsCollection
+                ? "the garbage collector stopped its process"
+                : "its whole process did not run";
+            return (cause, Remedies.ProcessStalls(settings.Silo));
+        }
+
+        if (Platform.Current.LacksProcessors)
+        {
+            return ("its processors are overloaded", Remedies.Overloaded());
+        }
+
+        return ("its thread pool had no free thread", Remedies.PoolStarved(settings.Silo));
+    }
+
     private void Record(TimeSpan late, ProcessPause pause)
     {
-        var isPause = pause.Within(late + Interval) >= late / 2;
-        var paused = pause.IsCollection ? "the garbage collector stopped its process" : "its whole process did not run";
-        var (cause, remedy) =
-            isPause ? (paused, Remedies.ProcessStalls(settings.Silo))
-            : Platform.Current.LacksProcessors ? ("its processors are overloaded", Remedies.Overloaded())
-            : ("its thread pool had no free thread", Remedies.PoolStarved(settings.Silo));
+        var (cause, remedy) = Explain(late, pause);
         _stalls =
         [
             .. _stalls.Where(one => _time.GetElapsedTime(one.End) < Memory),

@@ -154,10 +154,16 @@ internal sealed class Bootstrapper
             others = _members.Others;
         }
 
-        var initial =
-            _choosesFounder ? [FirstOf(others ?? [])]
-            : _voters.IsEmpty ? _initial
-            : [.. _voters.Select(voter => Spell(voter, others))];
+        var initial = _initial;
+        if (_choosesFounder)
+        {
+            initial = [FirstOf(others ?? [])];
+        }
+        else if (!_voters.IsEmpty)
+        {
+            initial = [.. _voters.Select(voter => Spell(voter, others))];
+        }
+
         var answers = await AskAllAsync(initial, others);
         var other = DescribeOtherProtocol(answers) is { } reason ? BootstrapOutcome.Wait(reason) : null;
         if ((other ?? FindGenesis(answers) ?? FindRenewal(answers) ?? FindObstacle(others)) is { } found)

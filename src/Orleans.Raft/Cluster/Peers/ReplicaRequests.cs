@@ -56,14 +56,21 @@ internal sealed class ReplicaRequests(
         }
     }
 
+    // An empty name asks for all.
+    private IEnumerable<Replica> FindReplicas(string group)
+    {
+        if (group.Length == 0)
+        {
+            return groups.Replicas;
+        }
+
+        return RaftGroupId.TryParse(group, out var id) && groups.ReplicaOf(id) is { } one ? [one] : [];
+    }
+
     private async Task<SiloReport> ReportAsync(PeerRequest request)
     {
-        var group = request.Report;
         var isBrief = request.IsBrief;
-        IEnumerable<Replica> asked =
-            group.Length == 0 ? groups.Replicas
-            : RaftGroupId.TryParse(group, out var id) && groups.ReplicaOf(id) is { } one ? [one]
-            : [];
+        var asked = FindReplicas(request.Report);
         var reports = await Task.WhenAll(
             asked.Select(async replica =>
             {

@@ -63,13 +63,7 @@ internal sealed class SiloReporter(
     {
         var placement = settings.Placement();
         var status = disk.Status;
-        var failure =
-            disk.Failure is not null ? WireTexts.StoreFailed
-            : progress.Damage is not null ? "its data directory is damaged"
-            : status.OldestPendingAge > HangLimit ? "its disk hangs"
-            : progress.Refusal is not null ? "its data directory was rejected"
-            : progress.Failure is not null ? "it has stopped following the catalog"
-            : "";
+        var failure = DescribeFailure(status);
         var steadyFor = Update(placement, isWell: IsInService && failure.Length == 0 && progress.Waiting is null);
         var volume = _sizes.Volume;
         return new SiloFacts
@@ -121,6 +115,31 @@ internal sealed class SiloReporter(
             Certificate = settings.Certificate(),
             Directory = settings.FullDirectory,
         };
+    }
+
+    private string DescribeFailure(LogStoreStatus status)
+    {
+        if (disk.Failure is not null)
+        {
+            return WireTexts.StoreFailed;
+        }
+
+        if (progress.Damage is not null)
+        {
+            return "its data directory is damaged";
+        }
+
+        if (status.OldestPendingAge > HangLimit)
+        {
+            return "its disk hangs";
+        }
+
+        if (progress.Refusal is not null)
+        {
+            return "its data directory was rejected";
+        }
+
+        return progress.Failure is null ? "" : "it has stopped following the catalog";
     }
 
     // Returns how long the silo has been well, in one role and one zone.

@@ -368,16 +368,24 @@ internal sealed partial class ClusterRequests(
             .ToDictionary(replica => replica.Replica);
         foreach (var holder in holders)
         {
-            var report = reports.GetValueOrDefault(holder.Replica.Value);
-            var reason =
-                report is null ? "does not answer, and may have applied it"
-                : HasStoppedThere(report) ? null
-                : report.Fault.Length > 0 ? $"has stopped for another reason: {report.Fault}"
-                : report.Applied >= request.Index ? "has applied it"
-                : null;
-            if (reason is not null)
+            if (!reports.TryGetValue(holder.Replica.Value, out var report))
             {
-                return $"{holder.Silo} {reason}";
+                return $"{holder.Silo} does not answer, and may have applied it";
+            }
+
+            if (HasStoppedThere(report))
+            {
+                continue;
+            }
+
+            if (report.Fault.Length > 0)
+            {
+                return $"{holder.Silo} has stopped for another reason: {report.Fault}";
+            }
+
+            if (report.Applied >= request.Index)
+            {
+                return $"{holder.Silo} has applied it";
             }
         }
 

@@ -154,13 +154,18 @@ internal static partial class ClusterPlanner
             _ when disk is not null => $"the replica on {silo.Name} can't write, because its disk {disk}",
             _ when replica.Works => null,
             { Report.Waits: { Length: > 0 } waits } => $"the replica on {silo.Name} waits for that silo: {waits}",
-            _ => $"the replica on {silo.Name} does not work: "
-                + (
-                    replica.Report is not { } report ? "that silo does not run it"
-                    : report.Fault.Length > 0 ? report.Fault.Split('\n')[0]
-                    : "it is catching up, or knows no leader"
-                ),
+            _ => $"the replica on {silo.Name} does not work: {DescribeFault(replica.Report)}",
         };
+    }
+
+    private static string DescribeFault(ReplicaReport? report)
+    {
+        if (report is null)
+        {
+            return "that silo does not run it";
+        }
+
+        return report.Fault.Length > 0 ? report.Fault.Split('\n')[0] : "it is catching up, or knows no leader";
     }
 
     private static PlanEvent DescribeMove(Catalog catalog, PlannedGroup group)

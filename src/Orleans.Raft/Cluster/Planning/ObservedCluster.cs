@@ -97,10 +97,15 @@ internal sealed class ObservedCluster
             var silo = replica.Silo;
             silo.Count(group.Family, replica.Placed.IsLeaving ? 0 : 1);
             silo.Moves += isCopying && (replica.IsComing || replica.Placed.IsLeaving) ? 1 : 0;
-            silo.PendingBytes +=
-                replica.IsComing ? Math.Max(0, group.Bytes - (replica.Report?.Bytes ?? 0))
-                : replica.Placed.IsLeaving ? -(replica.Report?.Bytes ?? 0)
-                : 0;
+            var stored = replica.Report?.Bytes ?? 0;
+            if (replica.IsComing)
+            {
+                silo.PendingBytes += Math.Max(0, group.Bytes - stored);
+            }
+            else if (replica.Placed.IsLeaving)
+            {
+                silo.PendingBytes -= stored;
+            }
         }
     }
 

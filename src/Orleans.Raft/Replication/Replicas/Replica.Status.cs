@@ -167,6 +167,7 @@ internal sealed partial class Replica
     public ReplicaReport ReportBriefly()
     {
         var state = _confState;
+        var hang = IsHanging ? WireTexts.Hangs : "";
         return new ReplicaReport
         {
             Group = Group.ToString(),
@@ -174,10 +175,7 @@ internal sealed partial class Replica
             Role = (int)(IsLeader ? RaftRole.Leader : RaftRole.Follower),
             Voters = { state.Voters.Union(state.VotersOutgoing).Select(static voter => voter.Value) },
             Applied = Volatile.Read(ref _applied),
-            Fault =
-                _fault is null && !IsHanging ? ""
-                : _fault is null ? WireTexts.Hangs
-                : "has faulted",
+            Fault = _fault is null ? hang : "has faulted",
             HeldUp = _fault is null ? WhyNotReady(GroupRuntime.ReadyLag) ?? "" : "",
             StoppedEntry = StoppedAt?.Entry ?? 0,
             StoppedOffset = StoppedAt?.Offset ?? 0,

@@ -47,10 +47,19 @@ internal static class ReplicationFactorRules
             )
         )
         {
-            var obstacle =
-                group.Placement.IsPinned ? $"they were placed by hand. {Remedies.Pinned().Clause}"
-                : restoring is not null ? $"{restoring.Name} is replacing the replicas of its restored directory"
-                : Grow(draft, group);
+            string? obstacle;
+            if (group.Placement.IsPinned)
+            {
+                obstacle = $"they were placed by hand. {Remedies.Pinned().Clause}";
+            }
+            else if (restoring is not null)
+            {
+                obstacle = $"{restoring.Name} is replacing the replicas of its restored directory";
+            }
+            else
+            {
+                obstacle = Grow(draft, group);
+            }
 
             // The status reports the control group's spare replicas as missing while a holder is free, and refers to
             // the plan for the cause.
