@@ -22,7 +22,7 @@ public sealed class NoteState
 }
 
 /// <inheritdoc cref="INote"/>
-public sealed class Note([PersistentState("note", "raft")] IPersistentState<NoteState> note) : Grain, INote
+public sealed class Note([PersistentState("note")] IPersistentState<NoteState> note) : Grain, INote
 {
     /// <inheritdoc/>
     public async Task<string> WriteAsync(string text)

@@ -29,7 +29,7 @@ await using var silos = new ThreeSilos(data, flags.GetValue("port", 12811), silo
         );
     }
 
-    silo.AddRaftGrainStorage("raft", raft =>
+    silo.AddRaftGrainStorageAsDefault(raft =>
     {
         raft.BackingStorageName = "rows";
         raft.Groups = 1;
