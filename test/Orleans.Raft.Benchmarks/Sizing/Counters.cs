@@ -62,7 +62,7 @@ internal sealed class Counters : IDisposable
     public void Dispose() => _listener.Dispose();
 
     // A silo's groups share one log, which numbers its fsyncs.
-    private static long SyncsOf(LocalRaft raft) =>
+    public static long SyncsOf(LocalRaft raft) =>
         raft.TryFind(new RaftGroupId("$meta", 0), out var catalog)
         && catalog.Log?.Reader is WalGroup { Home: WalLog log }
             ? log.Sequence
