@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Text;
 
 namespace Orleans.Raft.Storage.Indexes;
@@ -10,9 +9,15 @@ namespace Orleans.Raft.Storage.Indexes;
 /// <remarks>Every method throws <see cref="ArgumentException"/> for a condition that the index cannot answer.</remarks>
 internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColumn> Columns)
 {
+    private static readonly Branch[] Unlimited = [new([], IndexKeyRange.All)];
+
+    private static readonly Comparer<Branch> ByStart = Comparer<Branch>.Create(
+        static (left, right) => left.Range.From.Span.SequenceCompareTo(right.Range.From.Span)
+    );
+
     /// <summary>The ranges in ascending order. They are not empty, and do not overlap.</summary>
     public IndexKeyRange[] Ranges =>
-        [.. Branches.Select(static one => one.Range).Where(static range => !range.IsEmpty)];
+        Array.ConvertAll(Array.FindAll(Branches, static one => !one.Range.IsEmpty), static one => one.Range);
 
     /// <summary>
     /// Null if all index keys in the ranges match. Otherwise a bound or a prefix was cut, and this tells from an entry's
@@ -37,7 +42,7 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
                 $"The query has more conditions than index '{Index}' has columns: {string.Join(", ", Columns)}."
             );
 
-    private ImmutableArray<Branch> Branches { get; init; } = [new([], IndexKeyRange.All)];
+    private Branch[] Branches { get; init; } = Unlimited;
 
     private bool HasLower { get; init; }
 
@@ -63,14 +68,19 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
     public IndexKeyFilter In(IEnumerable<object?> values)
     {
         RequireOpen(!HasLower && !HasUpper);
-        var branches = new SortedDictionary<byte[], object?[]>(IndexKey.Order);
+        var branches = new List<Branch>(Branches.Length);
         var distinct = new List<object?>(capacity: 1);
         foreach (var value in values)
         {
             var before = branches.Count;
             foreach (var branch in Branches)
             {
-                branches[Encode(branch, value, out _)] = [.. branch.Values, value];
+                var added = new Branch([.. branch.Values, value], IndexKeyRange.OfPrefix(Encode(branch, value, out _)));
+                var found = branches.BinarySearch(added, ByStart);
+                if (found < 0)
+                {
+                    branches.Insert(~found, added);
+                }
             }
 
             if (branches.Count > before)
@@ -91,7 +101,7 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
         {
             Fixed = Fixed + 1,
             Conditions = [.. Conditions, new(ConditionKind.In, [.. distinct])],
-            Branches = [.. branches.Select(static one => new Branch(one.Value, IndexKeyRange.OfPrefix(one.Key)))],
+            Branches = [.. branches],
         };
     }
 
@@ -180,7 +190,7 @@ internal sealed record IndexKeyFilter(string Index, IReadOnlyList<RaftIndexColum
         Func<byte[], byte[], bool> matches
     )
     {
-        var branches = new List<Branch>();
+        var branches = new List<Branch>(Branches.Length);
         var needsCheck = false;
         foreach (var branch in Branches)
         {

@@ -210,11 +210,12 @@ internal sealed partial class StateSerializers : IRecordSerializers, ISerializer
             return _own;
         }
 
-        if (serializerId == _silo?.SerializerId)
-        {
-            return _silo;
-        }
+        return serializerId == _silo?.SerializerId ? _silo : FindOther(serializerId);
+    }
 
+    // Apart from Find, which would otherwise allocate a closure for each state that is read.
+    private StateSerializer? FindOther(SerializerId serializerId)
+    {
         if (Array.Find(_registered.Value, serializer => serializer.SerializerId == serializerId) is { } registered)
         {
             return registered;

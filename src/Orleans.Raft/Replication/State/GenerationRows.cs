@@ -128,6 +128,15 @@ internal sealed class GenerationRows(
             .Scan(view!, StateKeys.OfUser(from.Span), StateKeys.OfUser(to.Span))
             .Select(static row => new StateRow(row.Key[1..], row.Value));
 
+    /// <summary>Only the keys of a range. The rows must be of one moment, and the range must have an end.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> ScanKeys(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isBackward)
+    {
+        var first = StateKeys.OfUser(from);
+        var end = StateKeys.OfUser(to);
+        var rows = isBackward ? IBackwardView.Scan(view!, first, end) : view!.Scan(first, end);
+        return rows.Select(static row => new ReadOnlyMemory<byte>(row.Key)[1..]);
+    }
+
     /// <summary>
     /// The rows of a range, each of which is valid only until the next one is asked for. They must be of one moment,
     /// and the range must have an end.

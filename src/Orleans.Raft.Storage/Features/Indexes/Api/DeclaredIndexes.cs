@@ -34,8 +34,18 @@ internal sealed class DeclaredIndexes
     public ImmutableArray<DeclaredIndex> Of(GrainType grainType, string stateName) =>
         _byState.Count > 0 && _byState.TryGetValue((grainType, stateName), out var indexes) ? indexes : [];
 
-    public DeclaredIndex? Find(string name, int version) =>
-        All.FirstOrDefault(index => index.Version == version && index.Name == name);
+    public DeclaredIndex? Find(string name, int version)
+    {
+        foreach (var index in All)
+        {
+            if (index.Version == version && index.Name == name)
+            {
+                return index;
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>Checks that the index that a query names is one of this silo's.</summary>
     /// <exception cref="ArgumentException">It is not.</exception>
@@ -50,6 +60,11 @@ internal sealed class DeclaredIndexes
                     + "RaftGrainStorageOptions.Indexes.",
                 nameof(index)
             );
+        }
+
+        if (ReferenceEquals(declared.Declaration, index))
+        {
+            return;
         }
 
         if (

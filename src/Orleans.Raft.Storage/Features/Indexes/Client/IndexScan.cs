@@ -41,7 +41,7 @@ internal sealed class IndexScan(
     // With more pending states in a group, a builder must not wait for its turn.
     private const int ManyPending = 64;
 
-    private readonly PriorityQueue<(RaftGroupId, IndexedRecord), ReadOnlyMemory<byte>> _entries = new(read.Order);
+    private readonly PriorityQueue<Run, ReadOnlyMemory<byte>> _runs = new(initialCapacity: 1, read.Order);
     private readonly PriorityQueue<Cursor, ReadOnlyMemory<byte>> _cursors = FirstCursors(owners, only, read);
     private readonly Lock _gate = new();
 
@@ -57,12 +57,12 @@ internal sealed class IndexScan(
     public IndexBuilder? Builder { get; init; }
 
     /// <summary>Whether an entry follows those that were returned.</summary>
-    public bool HasMore => _entries.Count > 0 || _cursors.Count > 0;
+    public bool HasMore => _runs.Count > 0 || _cursors.Count > 0;
 
     /// <summary>Whether a cursor may have an entry before the first known one.</summary>
     public bool IsPageDue =>
         _cursors.TryPeek(out _, out var position)
-        && (!_entries.TryPeek(out _, out var first) || read.Order.Compare(position, first) <= 0);
+        && (!_runs.TryPeek(out _, out var first) || read.Order.Compare(position, first) <= 0);
 
     /// <summary>
     /// How many entries some slots are asked for, if some are wanted of all slots. Slots are hashes, so their part of
@@ -80,7 +80,13 @@ internal sealed class IndexScan(
         read.Kind is IndexReadKind.Entries ? read with { MaxRows = ShareOf(read.MaxRows, slots) } : read;
 
     /// <summary>The next entry, if it <see cref="HasMore"/> and no page <see cref="IsPageDue">is due</see>.</summary>
-    public (RaftGroupId Group, IndexedRecord Entry) Take() => _entries.Dequeue();
+    public (RaftGroupId Group, IndexedRecord Entry) Take()
+    {
+        var run = _runs.Dequeue();
+        var entry = run.Entries[run.Taken++];
+        Enqueue(run);
+        return (run.Group, entry);
+    }
 
     /// <summary>Reads the next page of the cursors at the first position, and returns the sum of their counts.</summary>
     /// <param name="wanted">How many entries the caller expects to take from here on.</param>
@@ -117,9 +123,9 @@ internal sealed class IndexScan(
         var count = 0L;
         while (IsPageDue)
         {
-            // The only entries that are returned are those of pending states.
-            count += await FillAsync(read.MaxRows, cancellationToken) + _entries.Count;
-            _entries.Clear();
+            // The only entries that are returned are those of pending states, and each of them is a run.
+            count += await FillAsync(read.MaxRows, cancellationToken) + _runs.Count;
+            _runs.Clear();
         }
 
         return count;
@@ -349,16 +355,13 @@ internal sealed class IndexScan(
     private async ValueTask MatchAsync(Cursor cursor, IndexPage page, CancellationToken cancellationToken)
     {
         var group = cursor.Group.Id;
-        _entries.EnsureCapacity(_entries.Count + page.Records.Count);
-        foreach (var one in page.Records)
+        var entries = page.Records;
+        if (entries.Any(static one => one.IsUnconfirmed))
         {
-            var indexKey = IndexRowKeys.IndexKeyOf(one.Position);
-            if (!one.IsUnconfirmed || (await EvaluateAsync(group, one, cancellationToken)).Contains(indexKey.Span))
-            {
-                _entries.Enqueue((group, one), one.Position);
-            }
+            entries = await ConfirmAsync(group, entries, cancellationToken);
         }
 
+        Enqueue(new Run(group, entries));
         if (page.Pending.Count == 0)
         {
             return;
@@ -373,9 +376,36 @@ internal sealed class IndexScan(
                 var isInPage = page.Next.IsEmpty || read.Order.Compare(position, page.Next) < 0;
                 if (isInPage && ranges.Exists(range => new IndexKeyRange(range.From, range.To).Contains(position)))
                 {
-                    _entries.Enqueue((group, pending with { Position = position }), position);
+                    Enqueue(new Run(group, [pending with { Position = position }]));
                 }
             }
+        }
+    }
+
+    private async Task<List<IndexedRecord>> ConfirmAsync(
+        RaftGroupId group,
+        IReadOnlyList<IndexedRecord> entries,
+        CancellationToken cancellationToken
+    )
+    {
+        var confirmed = new List<IndexedRecord>(entries.Count);
+        foreach (var one in entries)
+        {
+            var indexKey = IndexRowKeys.IndexKeyOf(one.Position);
+            if (!one.IsUnconfirmed || (await EvaluateAsync(group, one, cancellationToken)).Contains(indexKey.Span))
+            {
+                confirmed.Add(one);
+            }
+        }
+
+        return confirmed;
+    }
+
+    private void Enqueue(Run run)
+    {
+        if (run.Taken < run.Entries.Count)
+        {
+            _runs.Enqueue(run, run.Entries[run.Taken].Position);
         }
     }
 
@@ -413,6 +443,16 @@ internal sealed class IndexScan(
                     + $"correct the selector, or skip such states ({nameof(RaftQuery<>.SkipFailedStates)}, --skip-failed).",
                 failure.InnerException
             );
+    }
+
+    /// <summary>Entries of one group that are in order already. A merge compares only the first one left.</summary>
+    private sealed class Run(RaftGroupId group, IReadOnlyList<IndexedRecord> entries)
+    {
+        public RaftGroupId Group => group;
+
+        public IReadOnlyList<IndexedRecord> Entries => entries;
+
+        public int Taken { get; set; }
     }
 
     /// <summary>Slots that are unread from a position on, or from the beginning if that is empty.</summary>

@@ -174,8 +174,9 @@ internal readonly record struct IndexRead(
     /// <summary>The ranges of positions that it covers, in its order. None is empty.</summary>
     public List<KeyRange> Ranges()
     {
-        var ranges = new List<KeyRange>();
-        foreach (var part in Parts ?? [Range])
+        ReadOnlySpan<KeyRange> parts = Parts is null ? [Range] : Parts.AsSpan();
+        var ranges = new List<KeyRange>(parts.Length);
+        foreach (var part in parts)
         {
             var from = Ascending.Compare(part.From, Range.From) > 0 ? part.From : Range.From;
             var to = Ascending.Compare(part.To, Range.To) < 0 ? part.To : Range.To;

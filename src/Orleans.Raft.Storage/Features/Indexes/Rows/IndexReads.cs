@@ -171,23 +171,30 @@ internal sealed class IndexReads
     private static IndexPage[] Entries(IndexReads[] groups, IndexRead read)
     {
         var ranges = read.Ranges();
+        var isBackward = read.Wants(IndexReadFlags.Reversed);
+        var pages = new IndexPage[groups.Length];
         if (read.Kind is IndexReadKind.Count)
         {
-            var most = ShareOf(read, groups.Length);
-            return Array.ConvertAll(groups, group => group.Count(group.Positions(ranges, read), most));
+            for (var at = 0; at < groups.Length; at++)
+            {
+                pages[at] = groups[at].Count(groups[at].Positions(ranges, isBackward), ShareOf(read, groups.Length));
+            }
+
+            return pages;
         }
 
-        var open = Array.ConvertAll(groups, group =>
-            read.Wants(IndexReadFlags.OnlyOpenStates) ? group.FindOpen(read) : null
-        );
-        var scans = Array.ConvertAll(groups, group => group.Positions(ranges, read).GetEnumerator());
-        var records = Array.ConvertAll(groups, static _ => new List<IndexedRecord>());
-        var pages = new IndexPage[groups.Length];
-        var heads = new PriorityQueue<int, ReadOnlyMemory<byte>>(read.Order);
+        var scans = new GroupScan[groups.Length];
+        var heads = new PriorityQueue<int, ReadOnlyMemory<byte>>(groups.Length, read.Order);
         try
         {
             for (var at = 0; at < groups.Length; at++)
             {
+                var likely = Math.Min(read.MaxRows / groups.Length, FewRows);
+                scans[at] = new GroupScan(
+                    groups[at].Positions(ranges, isBackward).GetEnumerator(),
+                    read.Wants(IndexReadFlags.OnlyOpenStates) ? groups[at].FindOpen(read) : null,
+                    new List<IndexedRecord>(likely)
+                );
                 Advance(at);
             }
 
@@ -195,14 +202,14 @@ internal sealed class IndexReads
             var bytes = 0L;
             while (count < read.MaxRows && bytes < read.MaxBytes && heads.TryDequeue(out var at, out var position))
             {
-                if (groups[at].Find(position, read, open[at]) is not { } record)
+                if (groups[at].Find(position, read, scans[at].Open) is not { } record)
                 {
                     pages[at] = groups[at]
                         .PageWith(groups[at]._index.IsMaintained ? IndexReadResult.Damaged : IndexReadResult.NotReady);
                     continue;
                 }
 
-                records[at].Add(new IndexedRecord(position, record));
+                scans[at].Records.Add(new IndexedRecord(position, record));
                 count++;
                 bytes += position.Length + record.PageBytes;
                 Advance(at);
@@ -210,27 +217,27 @@ internal sealed class IndexReads
         }
         finally
         {
-            Array.ForEach(scans, static scan => scan.Dispose());
+            Array.ForEach(scans, static scan => scan.Entries?.Dispose());
         }
 
         heads.TryPeek(out _, out var next);
         while (heads.TryDequeue(out var unfinished, out _))
         {
-            pages[unfinished] = groups[unfinished].PageOf(records[unfinished], next);
+            pages[unfinished] = groups[unfinished].PageOf(scans[unfinished].Records, next);
         }
 
         for (var at = 0; at < groups.Length; at++)
         {
-            pages[at] ??= groups[at].PageOf(records[at], next: default);
+            pages[at] ??= groups[at].PageOf(scans[at].Records, next: default);
         }
 
         return pages;
 
         void Advance(int group)
         {
-            if (scans[group].MoveNext())
+            if (scans[group].Entries.MoveNext())
             {
-                heads.Enqueue(group, scans[group].Current);
+                heads.Enqueue(group, scans[group].Entries.Current);
             }
         }
     }
@@ -263,7 +270,7 @@ internal sealed class IndexReads
         );
 
         // Queries keep asking while there are too many, and should not read the states each time.
-        var counted = Count(Positions(all.Ranges(), all), all.MaxRows);
+        var counted = Count(Positions(all.Ranges()), all.MaxRows);
         var pending = counted is { Count: > 0, Next.IsEmpty: true } ? Entries([this], all)[0] : counted;
         if (pending.Result is not IndexReadResult.Done)
         {
@@ -275,19 +282,17 @@ internal sealed class IndexReads
             : PageWith(IndexReadResult.TooManyPending);
     }
 
-    private IEnumerable<ReadOnlyMemory<byte>> Positions(List<KeyRange> ranges, IndexRead read)
+    private IEnumerable<ReadOnlyMemory<byte>> Positions(List<KeyRange> ranges, bool isBackward = false)
     {
         foreach (var range in ranges)
         {
             var from = IndexRowKeys.At(_index.Id, range.From.Span);
             var to = IndexRowKeys.At(_index.Id, range.To.Span);
-            foreach (
-                var entry in read.Wants(IndexReadFlags.Reversed) ? _rows.ScanBackward(from, to) : _rows.Scan(from, to)
-            )
+            foreach (var key in _rows.ScanKeys(from, to, isBackward))
             {
-                if (_owned.Contains(IndexRowKeys.SlotOf(entry.Key)))
+                if (_owned.Contains(IndexRowKeys.SlotOf(key.Span)))
                 {
-                    yield return entry.Key.AsMemory(IndexRowKeys.HeaderSize);
+                    yield return key[IndexRowKeys.HeaderSize..];
                 }
             }
         }
@@ -350,7 +355,7 @@ internal sealed class IndexReads
             return null;
         }
 
-        var positions = new IndexReads(_rows, _owned, index).Positions([IndexRowKeys.All], default);
+        var positions = new IndexReads(_rows, _owned, index).Positions([IndexRowKeys.All]);
         foreach (var position in positions.Take(IndexPage.MaxPending + 1))
         {
             open.Add(IndexRowKeys.OwnerOf(position.Span).ToArray());
@@ -486,6 +491,13 @@ internal sealed class IndexReads
 
         return indexKeys is not null;
     }
+
+    /// <summary>One group's part in a merge: its unread entries, its open states, and what was taken so far.</summary>
+    private readonly record struct GroupScan(
+        IEnumerator<ReadOnlyMemory<byte>> Entries,
+        HashSet<byte[]>? Open,
+        List<IndexedRecord> Records
+    );
 
     private sealed record Definition(byte[] Row, SlotRange Owned, StoredIndex Index);
 }
