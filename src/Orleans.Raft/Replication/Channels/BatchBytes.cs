@@ -3,13 +3,13 @@ using Orleans.Raft.Wire;
 namespace Orleans.Raft.Replication;
 
 /// <summary>
-/// The bytes of a batch, which never change. A large batch is not encoded until the transport writes it, so that the
-/// payloads of its entries need no new array for each follower.
+/// The bytes of a batch, which never change. A batch with payloads is not encoded until the transport writes it, so
+/// that commands and entries need no new array for each silo that gets them.
 /// </summary>
 internal sealed class BatchBytes
 {
-    // Below this size, an array costs less than keeping the items.
-    private const int LargeBytes = 32 * 1024;
+    // What it takes to keep an item or the header, roughly. A batch that encodes to less is kept as an array.
+    private const int KeptBytes = 256;
 
     private readonly Unencoded? _unencoded;
 
@@ -36,7 +36,7 @@ internal sealed class BatchBytes
     public static BatchBytes Of(in ChannelHeader header, ReadOnlySpan<ChannelItem> items)
     {
         var length = ChannelCodec.Size(header, items);
-        if (length >= LargeBytes)
+        if (length >= KeptBytes * (items.Length + 1L))
         {
             return new BatchBytes(new Unencoded(header, items.ToArray()), length);
         }

@@ -45,6 +45,7 @@ public sealed class ChannelCopyTests
 
     [Theory]
     [InlineData(10)]
+    [InlineData(1000)]
     [InlineData(100_000)]
     [InlineData(9 << 20)]
     public async Task A_batch_travels_as_the_array_of_bytes_that_earlier_releases_expect(int payload)
