@@ -59,8 +59,8 @@ internal sealed class PendingRows
         var bytes = 0L;
         foreach (var (key, value) in batch.Changes)
         {
-            bytes += key.Length + (value?.Length ?? 0) + Overhead;
-            ref var row = ref CollectionsMarshal.GetValueRefOrAddDefault(_byKey, key, out var exists);
+            bytes += key.Count + value.Count + Overhead;
+            ref var row = ref CollectionsMarshal.GetValueRefOrAddDefault(_byKey, key.AsSpan(), out var exists);
             var former = row;
             if (exists && _views > 0 && former.Moment < _moment)
             {
@@ -68,7 +68,7 @@ internal sealed class PendingRows
                 former = former with { Value = null, Replaced = _replaced.Count };
             }
 
-            if (value is not null)
+            if (value.Array is not null)
             {
                 row = new(_arena.Put(value, former.Value), batch.IsWrittenOnce(key), _moment, former.Replaced);
                 continue;

@@ -45,20 +45,20 @@ internal sealed class RowArena
     public byte[] ToArray(ArenaSlice value, bool mayShare) =>
         mayShare && value.Length >= LargeValue ? _large[value.Start]! : Value(value).ToArray();
 
-    /// <summary>Stores a value, reusing the replaced value's space if it fits.</summary>
-    public ArenaSlice Put(byte[] value, ArenaSlice? replaced)
+    /// <summary>Stores a value, reusing the replaced value's space if it fits. A large one is a whole array.</summary>
+    public ArenaSlice Put(ArraySegment<byte> value, ArenaSlice? replaced)
     {
         Release(replaced);
-        if (value.Length >= LargeValue)
+        if (value.Count >= LargeValue)
         {
-            _large.Add(value);
-            return new ArenaSlice(_large.Count - 1, value.Length);
+            _large.Add(value.Array);
+            return new ArenaSlice(_large.Count - 1, value.Count);
         }
 
-        if (replaced is { Length: < LargeValue } place && value.Length <= place.Length)
+        if (replaced is { Length: < LargeValue } place && value.Count <= place.Length)
         {
             value.CopyTo(_bytes, place.Start);
-            return place with { Length = value.Length };
+            return place with { Length = value.Count };
         }
 
         return Append(value);

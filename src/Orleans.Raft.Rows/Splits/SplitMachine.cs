@@ -126,7 +126,7 @@ internal sealed class SplitMachine(GroupOrigin origin, ISlotMachine machine)
     public byte[] ExcerptOf(byte[] row) => machine.ExcerptOf(row);
 
     /// <inheritdoc/>
-    public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => machine.HeadBytesOf(key, row);
+    public int HeadBytesOf(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> row) => machine.HeadBytesOf(key, row);
 
     /// <inheritdoc/>
     public QueryScope ReachOf(ReadOnlyMemory<byte> query)

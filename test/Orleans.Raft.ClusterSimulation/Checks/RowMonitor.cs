@@ -90,7 +90,7 @@ internal sealed class RowMonitor
     private void OnApplied(SimMachine machine, StateBatch batch)
     {
         Replica? found = null;
-        foreach (var (key, value) in batch.Changes)
+        foreach (var (key, value) in batch.Rows)
         {
             if (
                 key is [StateKeys.User, ..]

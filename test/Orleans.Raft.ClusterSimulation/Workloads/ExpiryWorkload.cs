@@ -155,7 +155,7 @@ internal sealed class ExpiryWorkload(SimCluster cluster, Load load) : IWorkload
 
     private void OnApplied(SimMachine machine, StateBatch batch)
     {
-        foreach (var (key, value) in batch.Changes)
+        foreach (var (key, value) in batch.Rows)
         {
             if (
                 value is null

@@ -8,6 +8,7 @@ internal static class BatchScan
     {
         var changes = batch
             .Changes.Where(change => Compare(change.Key, from) >= 0 && Compare(change.Key, to) < 0)
+            .Select(static change => (Key: change.Key.ToArray(), change.Value))
             .OrderBy(static change => change.Key, KeyComparer.Instance);
         using var stored = view.Scan(from, to).GetEnumerator();
         var hasStored = stored.MoveNext();
@@ -21,9 +22,9 @@ internal static class BatchScan
                 }
             }
 
-            if (value is not null)
+            if (value.Array is not null)
             {
-                yield return new StateRow(key, value);
+                yield return new StateRow(key, value.ToArray());
             }
         }
 
@@ -33,5 +34,5 @@ internal static class BatchScan
         }
     }
 
-    private static int Compare(byte[] left, byte[] right) => left.AsSpan().SequenceCompareTo(right);
+    private static int Compare(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right) => left.SequenceCompareTo(right);
 }

@@ -37,7 +37,7 @@ internal interface IKeyedStateMachine : IStoredStateMachine
     /// The length of a row's head: its beginning, if <see cref="Accepts"/> and <see cref="ExcerptOf"/> give the same
     /// for that as for the whole row. 0 if it has none.
     /// </summary>
-    int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 0;
+    int HeadBytesOf(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> row) => 0;
 
     /// <summary>The slot of a row; negative if a split does not move the row to another group.</summary>
     int SlotOf(ReadOnlySpan<byte> key) => -1;

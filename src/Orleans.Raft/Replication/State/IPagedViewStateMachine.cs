@@ -51,6 +51,9 @@ internal interface IScannedRows : IStateRows, IRowsOfGeneration
         // Only a hint.
     }
 
+    /// <summary>Stores a copy of a value. A <see cref="StateBatch.ShortBytes">short</see> one needs no array.</summary>
+    void PutCopy(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => Put(key, value.ToArray());
+
     /// <summary>Deletes a row whose size is known, which tells the store how much space it can get back.</summary>
     void Delete(ReadOnlySpan<byte> key, int valueBytes);
 

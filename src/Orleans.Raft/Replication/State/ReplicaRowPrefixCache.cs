@@ -35,13 +35,13 @@ internal sealed class ReplicaRowPrefixCache(IKeyedStateMachine machine, IBackgro
         return table?.Find(_kept!.Value.Owner, key);
     }
 
-    /// <summary>A command replaces a row, or deletes it.</summary>
-    public void OnChanged(ReadOnlySpan<byte> key, byte[]? row)
+    /// <summary>A command replaces a row. A deleted one is empty, and has no head.</summary>
+    public void OnChanged(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> row)
     {
         if (_kept is var (table, owner))
         {
-            var head = row is null ? [] : row.AsSpan(0, machine.HeadBytesOf(key[1..], row));
-            table.Set(owner, key, head, row?.Length ?? 0);
+            var head = row.IsEmpty ? [] : row.Span[..machine.HeadBytesOf(key[1..], row)];
+            table.Set(owner, key, head, row.Length);
             if (++_unasked > MostUnasked)
             {
                 _kept = null;

@@ -16,7 +16,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
 
     // A batch that has grown beyond it is not used again: emptying it would cost more than a new one. But a restore
     // would fill the next one as far.
-    private const int MaxKeptRows = 512;
+    private const int MaxKeptRows = 1024;
 
     private readonly IStoredStateMachine _machine;
     private readonly IProjectedStateMachine? _projected;
@@ -340,6 +340,15 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     }
 
     /// <inheritdoc/>
+    void IScannedRows.PutCopy(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        Span<byte> full = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
+        StateKeys.WriteUser(full, key);
+        OnChanged(full, Batch.PutCopy(full, value));
+        CountFreed(key, value.Length);
+    }
+
+    /// <inheritdoc/>
     void IStateRows.Delete(ReadOnlySpan<byte> key)
     {
         DeleteRow(key);
@@ -437,11 +446,11 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
     {
         var full = StateKeys.OfUser(key);
         Batch.Delete(full);
-        OnChanged(full, row: null);
+        OnChanged(full, row: default);
     }
 
     // Everything that remembers rows learns of a change before that is visible.
-    private void OnChanged(ReadOnlySpan<byte> full, byte[]? row)
+    private void OnChanged(ReadOnlySpan<byte> full, ReadOnlyMemory<byte> row)
     {
         _loaded?.OnChanged(full);
         Prefixes?.OnChanged(full, row);

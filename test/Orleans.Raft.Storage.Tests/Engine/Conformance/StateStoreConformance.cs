@@ -62,6 +62,35 @@ public abstract class StateStoreConformance : IAsyncLifetime
         Assert.Equal("a=3 b=4", Print(Generation));
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(128)]
+    [InlineData(StateBatch.ShortBytes)]
+    [InlineData(StateBatch.ShortBytes + 1)]
+    [InlineData(100_000)]
+    public async Task Rows_stay_as_they_were_written_when_their_batch_is_used_again(int length)
+    {
+        var batch = new StateBatch(Store, Generation);
+        for (byte round = 0; round < 3; round++)
+        {
+            for (byte row = 0; row < 100; row++)
+            {
+                batch.PutCopy([round, row], ValueOf(round, row));
+            }
+
+            Assert.Equal(ValueOf(round, 0), batch.Get([round, 0]));
+            await Store.WriteAsync(batch);
+            batch.Clear();
+        }
+
+        using var view = Store.OpenView(Generation);
+        var rows = view.Scan(default, default).ToList();
+        Assert.Equal(300, rows.Count);
+        Assert.All(rows, row => Assert.True(row.Value.SequenceEqual(ValueOf(row.Key[0], row.Key[1]))));
+
+        byte[] ValueOf(byte round, byte row) => [.. Enumerable.Repeat((byte)((50 * round) + row), length)];
+    }
+
     [Fact]
     public async Task Generations_are_apart()
     {

@@ -231,7 +231,7 @@ public sealed class HintTests
 
         public bool Accepts(ReadOnlyMemory<byte> command, byte[]? row) => AcceptsAll || Holds(command, row);
 
-        public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 1;
+        public int HeadBytesOf(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> row) => 1;
 
         public QueryScope ReachOf(ReadOnlyMemory<byte> query) => QueryScope.Row;
 

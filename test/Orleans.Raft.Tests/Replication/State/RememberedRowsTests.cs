@@ -162,7 +162,7 @@ public sealed class RememberedRowsTests
 
         public byte[] RowOf(ReadOnlyMemory<byte> command) => [command.Span[0]];
 
-        public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) => 1;
+        public int HeadBytesOf(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> row) => 1;
 
         public QueryScope ReachOf(ReadOnlyMemory<byte> query) => QueryScope.Row;
     }

@@ -1,3 +1,4 @@
+using Orleans.Raft.Replication;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 
@@ -22,7 +23,14 @@ internal static class RecordRow
     /// <summary>Key of a record's row.</summary>
     public static byte[] KeyOf(ReadOnlySpan<byte> recordKey) => [RecordPrefix, .. recordKey];
 
-    /// <summary>The same for a record's key in two parts: grain type with state name, and the grain's key.</summary>
+    /// <summary>Writes that key into a span, which has a byte more than the record's key.</summary>
+    public static void WriteKey(Span<byte> into, ReadOnlySpan<byte> recordKey)
+    {
+        into[0] = RecordPrefix;
+        recordKey.CopyTo(into[1..]);
+    }
+
+    /// <summary>Key of a record's row, from two parts: grain type with state name, and the grain's key.</summary>
     public static byte[] KeyOf(ReadOnlySpan<byte> kind, ReadOnlySpan<byte> grainKey) =>
         [RecordPrefix, .. kind, .. grainKey];
 
@@ -57,9 +65,66 @@ internal static class RecordRow
     /// <summary>Encodes a record, with its payload or without.</summary>
     public static byte[] Encode(in GrainRecord record, bool withPayload = true)
     {
-        var link = record.BaseBytes > 0 ? sizeof(ulong) + sizeof(int) : 0;
-        var indexKeys = record.IndexKeys.IsEmpty && link == 0 ? 0 : sizeof(int) + record.IndexKeys.Length;
-        var bytes = new byte[HeaderSize + indexKeys + link + (withPayload ? record.Payload.Length : 0)];
+        var bytes = new byte[HeadSizeOf(record) + (withPayload ? record.Payload.Length : 0)];
+        Write(bytes, record, withPayload);
+        return bytes;
+    }
+
+    /// <summary>Stores a record as a row. A short one needs no array.</summary>
+    public static void Put(IScannedRows rows, ReadOnlySpan<byte> rowKey, in GrainRecord record)
+    {
+        var size = HeadSizeOf(record) + record.Payload.Length;
+        if (size > StateBatch.ShortBytes)
+        {
+            rows.Put(rowKey, Encode(record));
+            return;
+        }
+
+        Span<byte> bytes = stackalloc byte[size];
+        Write(bytes, record, withPayload: true);
+        rows.PutCopy(rowKey, bytes);
+    }
+
+    /// <summary>Decodes a row; the payload is a slice of it, and empty where it is kept elsewhere.</summary>
+    /// <exception cref="NotSupportedException">A newer release wrote it.</exception>
+    public static GrainRecord Decode(byte[] bytes) =>
+        TryDecode(bytes)
+        ?? throw new NotSupportedException(
+            $"A record's row has {bytes.Length} bytes and format {bytes.FirstOrDefault()}; this release reads formats "
+                + $"up to {FormatWithBase}. Upgrade this silo."
+        );
+
+    /// <summary>Decodes a row; null if this release can't.</summary>
+    public static GrainRecord? TryDecode(ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new ByteReader(bytes);
+        var format = reader.Byte();
+        var flags = reader.Byte();
+        var version = reader.Version();
+        var operation = reader.Operation();
+        var checksum = reader.UInt64();
+        var indexKeys = format >= FormatWithIndexKeys ? reader.Bytes() : default;
+        var (baseId, baseBytes) = format == FormatWithBase ? (reader.UInt64(), reader.Int32()) : default;
+        var record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, reader.Rest())
+        {
+            IndexKeys = indexKeys,
+            BaseId = baseId,
+            BaseBytes = baseBytes,
+        };
+        return format is GrainCommand.Format or FormatWithIndexKeys or FormatWithBase && reader.IsAtEnd ? record : null;
+    }
+
+    private static int HeadSizeOf(in GrainRecord record) => HeaderSize + IndexKeysSizeOf(record) + LinkSizeOf(record);
+
+    private static int LinkSizeOf(in GrainRecord record) => record.BaseBytes > 0 ? sizeof(ulong) + sizeof(int) : 0;
+
+    private static int IndexKeysSizeOf(in GrainRecord record) =>
+        record.IndexKeys.IsEmpty && LinkSizeOf(record) == 0 ? 0 : sizeof(int) + record.IndexKeys.Length;
+
+    private static void Write(Span<byte> bytes, in GrainRecord record, bool withPayload)
+    {
+        var link = LinkSizeOf(record);
+        var indexKeys = IndexKeysSizeOf(record);
         var writer = new ByteWriter(bytes);
         var unlinkedFormat = indexKeys == 0 ? GrainCommand.Format : FormatWithIndexKeys;
         writer.Byte(link > 0 ? FormatWithBase : unlinkedFormat);
@@ -82,36 +147,5 @@ internal static class RecordRow
         {
             writer.Rest(record.Payload.Span);
         }
-
-        return bytes;
-    }
-
-    /// <summary>Decodes a row; the payload is a slice of it, and empty where it is kept elsewhere.</summary>
-    /// <exception cref="NotSupportedException">A newer release wrote it.</exception>
-    public static GrainRecord Decode(byte[] bytes) =>
-        TryDecode(bytes)
-        ?? throw new NotSupportedException(
-            $"A record's row has {bytes.Length} bytes and format {bytes.FirstOrDefault()}; this release reads formats "
-                + $"up to {FormatWithBase}. Upgrade this silo."
-        );
-
-    /// <summary>Decodes a row; null if this release can't.</summary>
-    public static GrainRecord? TryDecode(byte[] bytes)
-    {
-        var reader = new ByteReader(bytes);
-        var format = reader.Byte();
-        var flags = reader.Byte();
-        var version = reader.Version();
-        var operation = reader.Operation();
-        var checksum = reader.UInt64();
-        var indexKeys = format >= FormatWithIndexKeys ? reader.Bytes() : default;
-        var (baseId, baseBytes) = format == FormatWithBase ? (reader.UInt64(), reader.Int32()) : default;
-        var record = new GrainRecord(version, operation, (flags & ExistsFlag) != 0, checksum, reader.Rest())
-        {
-            IndexKeys = indexKeys,
-            BaseId = baseId,
-            BaseBytes = baseBytes,
-        };
-        return format is GrainCommand.Format or FormatWithIndexKeys or FormatWithBase && reader.IsAtEnd ? record : null;
     }
 }

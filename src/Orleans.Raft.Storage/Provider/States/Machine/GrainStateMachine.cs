@@ -76,7 +76,7 @@ internal sealed class GrainStateMachine(StateHandler states, Dictionary<byte, IM
     public byte[] ExcerptOf(byte[] row) => RecordRow.Decode(row).IndexKeys.ToArray();
 
     /// <inheritdoc/>
-    public int HeadBytesOf(ReadOnlySpan<byte> key, byte[] row) =>
+    public int HeadBytesOf(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> row) =>
         RecordRow.IsRecord(key) && RecordRow.TryDecode(row) is { } record ? row.Length - record.Payload.Length : 0;
 
     /// <inheritdoc/>

@@ -35,8 +35,11 @@ internal sealed class WriteDecider(
             return new GrainAnswer(GrainResult.NotOwned, constants.Groups, null);
         }
 
+        var length = command.Key.Length + 1;
+        var key = length <= StateBatch.ShortBytes ? stackalloc byte[length] : new byte[length];
+        RecordRow.WriteKey(key, command.Key.Span);
+
         // A hint says that the ETag matches, so the record is read only if a feature needs it.
-        var key = RecordRow.KeyOf(command.Key.Span);
         var isMoving = gate.IsMoving(rows, command.Key.Span);
         var hint = isMoving || extension is { NeedsRecord: true } ? default : rows.HintFor(key);
         var row = hint.IsNone ? rows.Get(key) : null;
@@ -83,7 +86,12 @@ internal sealed class WriteDecider(
         return extension?.Check(write);
     }
 
-    private GrainAnswer Commit(ref StateWrite write, byte[] key, int formerBytes, IWriteEffect? extension)
+    private GrainAnswer Commit(
+        ref StateWrite write,
+        scoped ReadOnlySpan<byte> key,
+        int formerBytes,
+        IWriteEffect? extension
+    )
     {
         extension?.Commit(ref write);
         foreach (var effect in effects)
@@ -111,7 +119,7 @@ internal sealed class WriteDecider(
             BaseId = command.Base?.Id ?? 0,
             BaseBytes = command.Base?.Bytes ?? 0,
         };
-        write.Rows.Put(key, RecordRow.Encode(record));
+        RecordRow.Put(write.Rows, key, record);
         return new GrainAnswer(
             record.Exists ? GrainResult.Written : GrainResult.Cleared,
             write.Constants.Groups,
