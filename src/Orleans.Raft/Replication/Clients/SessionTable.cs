@@ -52,29 +52,17 @@ internal sealed class SessionTable
             return SessionCommandState.Expired;
         }
 
-        if (!known.Answers.TryGetValue(sequence, out var stored))
-        {
-            return SessionCommandState.New;
-        }
-
-        answer = stored;
-        return SessionCommandState.Repeat;
+        return known.Answers.TryGetValue(sequence, out answer) ? SessionCommandState.Repeat : SessionCommandState.New;
     }
 
-    /// <summary>
-    /// Keeps the answer of a new command, and returns a copy: the state machine may reuse its buffer.
-    /// </summary>
-    public ReadOnlyMemory<byte> Answer(long session, long sequence, ReadOnlyMemory<byte> answer)
+    /// <summary>Keeps the answer of a new command, which must never change.</summary>
+    public void Answer(long session, long sequence, ReadOnlyMemory<byte> answer)
     {
-        var bytes = answer.ToArray();
-        if (session == 0)
+        if (session != 0)
         {
-            return bytes;
+            _sessions[session].Answers.Add(sequence, answer);
+            Changes.Answers[(session, sequence)] = answer;
         }
-
-        _sessions[session].Answers.Add(sequence, bytes);
-        Changes.Answers[(session, sequence)] = bytes;
-        return bytes;
     }
 
     /// <summary>Drops answers that the session no longer needs.</summary>
@@ -151,7 +139,7 @@ internal sealed class SessionTable
             }
             else
             {
-                batch.Put(key, answer);
+                batch.PutCopy(key, answer.Value.Span);
             }
         }
 
@@ -166,7 +154,7 @@ internal sealed class SessionTable
             Write(batch, session);
             foreach (var (sequence, answer) in known.Answers)
             {
-                batch.Put(StateKeys.OfAnswer(session, sequence), answer);
+                batch.PutCopy(StateKeys.OfAnswer(session, sequence), answer.Span);
             }
         }
     }
@@ -248,7 +236,7 @@ internal sealed class SessionTable
         public HashSet<long> Sessions { get; } = [];
 
         /// <summary>Answers given; null for those that are dropped.</summary>
-        public Dictionary<(long Session, long Sequence), byte[]?> Answers { get; } = [];
+        public Dictionary<(long Session, long Sequence), ReadOnlyMemory<byte>?> Answers { get; } = [];
     }
 
     private sealed class Session(Guid nonce, string silo)
@@ -264,7 +252,7 @@ internal sealed class SessionTable
         public long LastUsed { get; set; }
 
         /// <summary>Answers of applied commands at or above the low-water mark.</summary>
-        public Dictionary<long, byte[]> Answers { get; } = [];
+        public Dictionary<long, ReadOnlyMemory<byte>> Answers { get; } = [];
 
         public static Session Decode(byte[] bytes)
         {

@@ -244,7 +244,8 @@ internal sealed partial class Replica
                 return;
             }
 
-            answer = _state.Sessions.Answer(command.Session, command.Sequence, ApplyNew(entry, offset, command));
+            answer = ApplyNew(entry, offset, command);
+            _state.Sessions.Answer(command.Session, command.Sequence, answer);
         }
 
         _state.Sessions.Advance(command.Session, command.LowWater, entry.Index);

@@ -27,7 +27,7 @@ internal sealed class MemoryReplicaState(IStateMachine machine, IStateStore stor
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command) =>
-        _machine.Apply(position, command);
+        _machine.Apply(position, command).ToArray();
 
     /// <inheritdoc/>
     public override void OnConfigured(CommandPosition position, ConfChangeV2 change, ConfState members) =>

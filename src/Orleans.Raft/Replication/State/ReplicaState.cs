@@ -67,7 +67,7 @@ internal abstract class ReplicaState(IStateStore store, long generation)
 
     /// <summary>
     /// Applies a command. What it changes is visible to the next command at once, to queries after
-    /// <see cref="CommitAsync"/>.
+    /// <see cref="CommitAsync"/>. The bytes of its answer never change.
     /// </summary>
     public abstract ReadOnlyMemory<byte> Apply(CommandPosition position, ReadOnlyMemory<byte> command);
 

@@ -126,7 +126,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         {
             WriteHints?.Begin(this, position, command, hint);
             var answer = _machine.Apply(this, position, command);
-            return _unreadable is null ? answer : throw _unreadable;
+            return _unreadable is null ? Keep(answer) : throw _unreadable;
         }
         catch (Exception) when (_unreadable is not null)
         {
@@ -140,10 +140,7 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         // Between two reads of one query a batch may land, and the query must see all of it or nothing.
         using var view = _committing.IsCompleted ? null : ISharedRows.OpenBriefView(Store, Generation);
         var rows = view is null ? _place.Rows : new GenerationRows(Store, Generation, this, view);
-
-        // A copy: the state machine may answer the next query from the same buffer.
-        var answer = _machine.Query(rows, query);
-        return _machine is IZeroCopyStateMachine ? answer : answer.ToArray();
+        return Keep(_machine.Query(rows, query));
     }
 
     /// <inheritdoc/>
@@ -441,6 +438,10 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
             () => !_isStopped && ReferenceEquals(_place, place)
         );
     }
+
+    // A copy, since a state machine may give its next answer from the same buffer.
+    private ReadOnlyMemory<byte> Keep(ReadOnlyMemory<byte> answer) =>
+        _machine is IZeroCopyStateMachine ? answer : answer.ToArray();
 
     private void DeleteRow(ReadOnlySpan<byte> key)
     {
