@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Orleans.Raft.Core;
 using Orleans.Raft.Wire;
 
@@ -136,15 +137,19 @@ internal sealed partial class GroupClient
             return kept;
         }
 
-        var commands = new Command[batch.Count];
+        var commands = Tasks.Encoding;
+        commands.Clear();
         var format = CommandCodec.FirstFormat;
-        for (var i = 0; i < commands.Length; i++)
+        for (var i = 0; i < batch.Count; i++)
         {
-            commands[i] = new Command(_session, batch[i].Sequence, _lowWater, batch[i].Data);
+            commands.Add(new Command(_session, batch[i].Sequence, _lowWater, batch[i].Data));
             format = Math.Max(format, _settings.EntryFormatOf?.Invoke(batch[i].Data) ?? format);
         }
 
-        var bytes = CommandCodec.Encode(commands, format);
+        var bytes = CommandCodec.Encode(CollectionsMarshal.AsSpan(commands), format);
+
+        // Their payloads would survive a garbage collection.
+        commands.Clear();
         if (_isProbing)
         {
             batch[0].Encoded = bytes;

@@ -576,6 +576,9 @@ internal sealed partial class GroupClient : IGroupClientPort
         /// <summary>Commands that have been sent.</summary>
         public List<SentBatch> Batches { get; } = [];
 
+        /// <summary>The commands of a batch while it is encoded.</summary>
+        public List<Command> Encoding { get; } = [];
+
         /// <summary>Reads that have left the line, by number.</summary>
         public Dictionary<long, OpenRead> Reads { get; } = [];
 

@@ -74,7 +74,7 @@ internal static class CommandCodec
     {
         room?.Clear();
         var reader = new WireReader(input, "CommandBatch");
-        var batch = new CommandBatch(room ?? new(1)) { Format = FirstFormat };
+        var batch = new CommandBatch(room ?? []) { Format = FirstFormat };
         while (reader.Next())
         {
             switch (reader.Field)
@@ -89,6 +89,11 @@ internal static class CommandCodec
 
                     break;
                 case CommandsField:
+                    if (batch.Commands.Capacity == 0)
+                    {
+                        batch.Commands.Capacity = 1 + reader.Count(CommandsField);
+                    }
+
                     batch.Commands.Add(ReadCommand(reader.Bytes()));
                     break;
                 case RegistrationField:

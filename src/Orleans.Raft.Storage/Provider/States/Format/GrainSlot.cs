@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
@@ -13,6 +12,8 @@ namespace Orleans.Raft.Storage.States;
 /// </summary>
 internal static class GrainSlot
 {
+    private const int MaxStackBytes = 1024;
+
     /// <summary>The slot, 0 to 4,095.</summary>
     public static ushort Of(SlotRule rule, string serviceId, string providerName, GrainId grainId, string stateName)
     {
@@ -31,31 +32,34 @@ internal static class GrainSlot
     /// <summary>The full 64-bit hash; with a null state name, the hash of the grain alone.</summary>
     public static ulong Hash(string serviceId, string providerName, GrainId grainId, string? stateName)
     {
-        var hash = new XxHash64();
-        Append(hash, serviceId);
-        Append(hash, providerName);
-        Append(hash, grainId.Type.AsSpan());
-        Append(hash, grainId.Key.AsSpan());
+        var type = grainId.Type.AsSpan();
+        var key = grainId.Key.AsSpan();
+        var characters = serviceId.Length + providerName.Length + (stateName?.Length ?? 0);
+        var most = (5 * sizeof(int)) + type.Length + key.Length + Encoding.UTF8.GetMaxByteCount(characters);
+        var bytes = most <= MaxStackBytes ? stackalloc byte[most] : new byte[most];
+        var length = Write(bytes, serviceId);
+        length += Write(bytes[length..], providerName);
+        length += Write(bytes[length..], type);
+        length += Write(bytes[length..], key);
         if (stateName is not null)
         {
-            Append(hash, stateName);
+            length += Write(bytes[length..], stateName);
         }
 
-        return hash.GetCurrentHashAsUInt64();
+        return XxHash64.HashToUInt64(bytes[..length]);
     }
 
-    private static void Append(XxHash64 hash, string part)
+    private static int Write(Span<byte> into, string part)
     {
-        var bytes = ArrayPool<byte>.Shared.Rent(Encoding.UTF8.GetMaxByteCount(part.Length));
-        Append(hash, bytes.AsSpan(0, Encoding.UTF8.GetBytes(part, bytes)));
-        ArrayPool<byte>.Shared.Return(bytes);
+        var length = Encoding.UTF8.GetBytes(part, into[sizeof(int)..]);
+        BinaryPrimitives.WriteInt32LittleEndian(into, length);
+        return sizeof(int) + length;
     }
 
-    private static void Append(XxHash64 hash, ReadOnlySpan<byte> part)
+    private static int Write(Span<byte> into, ReadOnlySpan<byte> part)
     {
-        Span<byte> length = stackalloc byte[sizeof(int)];
-        BinaryPrimitives.WriteInt32LittleEndian(length, part.Length);
-        hash.Append(length);
-        hash.Append(part);
+        part.CopyTo(into[sizeof(int)..]);
+        BinaryPrimitives.WriteInt32LittleEndian(into, part.Length);
+        return sizeof(int) + part.Length;
     }
 }
