@@ -7,16 +7,24 @@ using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
 
-/// <summary>A grain's write or clear on its way to the group.</summary>
-internal readonly record struct StateCall<T>(
+/// <summary>
+/// A grain's write or clear on its way to the group. It is a class, because each async method on that way would
+/// otherwise allocate a copy of it.
+/// </summary>
+internal sealed record StateCall<T>(
     RaftStateId Id,
     StateLocation Location,
     IGrainState<T> State,
-    IAttachment? Attachment
+    IAttachment? Attachment,
+    GrainCommand Command
 )
 {
-    /// <summary>What stays in memory for it beside the command that is sent.</summary>
-    public long HeldBytes { get; init; }
+    /// <summary>
+    /// What stays in memory for it beside the command that is sent. A serializer's buffer may be much larger than what
+    /// it has written there.
+    /// </summary>
+    public long HeldBytes { get; init; } =
+        MemoryMarshal.TryGetArray(Command.Payload, out var buffer) ? buffer.Array!.Length - buffer.Count : 0;
 }
 
 /// <summary>
@@ -35,99 +43,82 @@ internal sealed partial class CommandProposer(
     /// <exception cref="InconsistentStateException">The ETag does not match.</exception>
     /// <exception cref="OutcomeUnknownException">Whether it was applied is not known.</exception>
     /// <exception cref="RaftException">It was not applied.</exception>
-    public Task<GrainAnswer> ProposeAsync<T>(
-        StateCall<T> call,
-        GrainCommand command,
-        CancellationToken cancellationToken
-    ) =>
-        command.Kind is GrainCommandKind.Write && seams.Coordinator is { } coordinator && coordinator.Covers(call.Id)
-            ? CoordinateAsync(coordinator, call, command, cancellationToken)
-            : EncodeAsync(call, command, cancellationToken);
+    public Task<GrainAnswer> ProposeAsync<T>(StateCall<T> call, CancellationToken cancellationToken) =>
+        call.Command.Kind is GrainCommandKind.Write
+        && seams.Coordinator is { } coordinator
+        && coordinator.Covers(call.Id)
+            ? CoordinateAsync(coordinator, call, cancellationToken)
+            : EncodeAsync(call, cancellationToken);
 
     private Task<GrainAnswer> CoordinateAsync<T>(
         IWriteCoordinator coordinator,
         StateCall<T> call,
-        GrainCommand command,
         CancellationToken cancellationToken
     ) =>
         coordinator.SendAsync(
             call.Id,
             call.State,
-            command,
-            coordinated => EncodeAsync(call, coordinated, cancellationToken),
+            call.Command,
+            coordinated => EncodeAsync(call with { Command = coordinated }, cancellationToken),
             cancellationToken
         );
 
-    private Task<GrainAnswer> EncodeAsync<T>(
-        StateCall<T> call,
-        GrainCommand command,
-        CancellationToken cancellationToken
-    )
-    {
-        // A serializer's buffer may be much larger than what it has written there.
-        if (MemoryMarshal.TryGetArray(command.Payload, out var buffer) && buffer.Array is { } whole)
-        {
-            call = call with { HeldBytes = whole.Length - buffer.Count };
-        }
-
-        return seams.Encoder.Suits(command)
-            ? SendEncodedAsync(call, command, cancellationToken)
-            : SendAsync(call, command, wait: null, cancellationToken);
-    }
+    private Task<GrainAnswer> EncodeAsync<T>(StateCall<T> call, CancellationToken cancellationToken) =>
+        seams.Encoder.Suits(call.Command)
+            ? SendEncodedAsync(call, cancellationToken)
+            : SendAsync(call, wait: null, cancellationToken);
 
     // A method of its own, so that only a write which may be encoded allocates the closure.
-    private Task<GrainAnswer> SendEncodedAsync<T>(
-        StateCall<T> call,
-        GrainCommand plain,
-        CancellationToken cancellationToken
-    ) =>
+    private Task<GrainAnswer> SendEncodedAsync<T>(StateCall<T> call, CancellationToken cancellationToken) =>
         seams.Encoder.SendAsync(
             call.Id,
-            plain,
+            call.Command,
             mustStayPlain: call.Attachment is { NeedsPlainPayload: true },
             (encoded, held) =>
-                SendAsync(call with { HeldBytes = call.HeldBytes + held }, encoded, wait: null, cancellationToken)
+                SendAsync(
+                    call with
+                    {
+                        Command = encoded,
+                        HeldBytes = call.HeldBytes + held,
+                    },
+                    wait: null,
+                    cancellationToken
+                )
         );
 
     private async Task<GrainAnswer> SendAsync<T>(
         StateCall<T> call,
-        GrainCommand command,
         SlotOwnerWait? wait,
         CancellationToken cancellationToken
     )
     {
         // From here on a cancellation leaves the outcome open.
         cancellationToken.ThrowIfCancellationRequested();
-        var (id, location, state, attachment) = call;
-        var followsInDoubt = attachment is { FollowsInDoubt: true };
-        if (command.Precondition.AcceptsAbsence)
+        var followsInDoubt = call.Attachment is { FollowsInDoubt: true };
+        if (call.Command.Precondition.AcceptsAbsence)
         {
             // After a purge, a missing record no longer shows that an attachment in doubt was not stored.
-            command = command with { Fence = followsInDoubt ? inDoubt.FenceOf(state) : router.Fences.Of(location) };
+            var fence = followsInDoubt ? inDoubt.FenceOf(call.State) : router.Fences.Of(call.Location);
+            call = call with { Command = call.Command with { Fence = fence } };
         }
 
         GrainAnswer answer;
         var isAnswered = false;
         try
         {
-            var encoded = attachment?.Encode(command) ?? command.Encode();
-            var bytes = await (
-                seams.Interceptor?.ProposeAsync(
-                    new(id.GrainId, id.StateName, location.Group, encoded, call.HeldBytes),
-                    cancellationToken
-                ) ?? RaftGroup.ProposeAsync(location.Group, encoded, call.HeldBytes, cancellationToken)
-            );
+            var bytes = await PassOnAsync(call, cancellationToken);
             if (seams.Leases is not null)
             {
-                await seams.Leases.ConfirmWriteAsync(id.GrainId);
+                await seams.Leases.ConfirmWriteAsync(call.Id.GrainId);
             }
 
             isAnswered = true;
-            answer = GrainAnswer.Decode(location.Group.Id, bytes);
+            answer = GrainAnswer.Decode(call.Location.Group.Id, bytes);
         }
         catch (Exception exception) when (isAnswered || exception is not RaftException)
         {
             // Only a refusal proves that it was not applied. A cancelled wait or an unreadable answer does not.
+            var (id, location, state, attachment, command) = call;
             inDoubt.OnUnknown(command, state, attachment);
             LogOutcomeUnknown(exception, location.Group.Id, id.StateName, id.GrainId, command.Kind, command.Operation);
             if (isAnswered)
@@ -143,38 +134,58 @@ internal sealed partial class CommandProposer(
 
         if (answer.Result is GrainResult.NotOwned or GrainResult.Moved)
         {
-            (var owner, wait) = await router.FollowAsync(location, answer.Result, wait, cancellationToken);
-            return await SendAsync(call with { Location = owner }, command, wait, cancellationToken);
+            return await FollowAsync(call, answer.Result, wait, cancellationToken);
         }
 
         if (answer.Result is GrainResult.Fenced && !followsInDoubt)
         {
-            router.Fences.Learn(location, answer.Fence);
-            return await SendAsync(call, command, wait, cancellationToken);
+            router.Fences.Learn(call.Location, answer.Fence);
+            return await SendAsync(call, wait, cancellationToken);
         }
 
         // The record has the content that the grain knows, in another form (docs/safety/states.md#rewritten-states).
         if (
             answer is { Result: GrainResult.Conflict, Record: { } found }
-            && command.Precondition.Version is { } expected
+            && call.Command.Precondition.Version is { } expected
             && found.Operation == OperationId.RewriteOf(expected, found.Operation.Serializer)
         )
         {
-            command = command with { Precondition = command.Precondition with { Version = found.Version } };
-            return await SendAsync(call, command, wait, cancellationToken);
+            var onTop = call.Command with { Precondition = call.Command.Precondition with { Version = found.Version } };
+            return await SendAsync(call with { Command = onTop }, wait, cancellationToken);
         }
 
         // These refusals leave an earlier write in doubt. The encoder or the coordinator may send another command.
-        attachment?.ThrowIfRefused(answer, location.Group.Id);
+        call.Attachment?.ThrowIfRefused(answer, call.Location.Group.Id);
         if (answer.Result is GrainResult.NoBase or GrainResult.Unreserved or GrainResult.Undeclared)
         {
             return answer;
         }
 
-        inDoubt.Remove(state);
+        inDoubt.Remove(call.State);
         return answer.Result is GrainResult.Conflict or GrainResult.Fenced
-            ? throw Conflict(command, answer, $"{id} in group {location.Group.Id}", state.ETag)
+            ? throw Conflict(call.Command, answer, $"{call.Id} in group {call.Location.Group.Id}", call.State.ETag)
             : answer;
+    }
+
+    private ValueTask<ReadOnlyMemory<byte>> PassOnAsync<T>(StateCall<T> call, CancellationToken cancellationToken)
+    {
+        var (id, location, _, attachment, command) = call;
+        var encoded = attachment?.Encode(command) ?? command.Encode();
+        return seams.Interceptor?.ProposeAsync(
+                new(id.GrainId, id.StateName, location.Group, encoded, call.HeldBytes),
+                cancellationToken
+            ) ?? RaftGroup.ProposeAsync(location.Group, encoded, call.HeldBytes, cancellationToken);
+    }
+
+    private async Task<GrainAnswer> FollowAsync<T>(
+        StateCall<T> call,
+        GrainResult refusal,
+        SlotOwnerWait? wait,
+        CancellationToken cancellationToken
+    )
+    {
+        (var owner, wait) = await router.FollowAsync(call.Location, refusal, wait, cancellationToken);
+        return await SendAsync(call with { Location = owner }, wait, cancellationToken);
     }
 
     private static InconsistentStateException Conflict(

@@ -57,30 +57,9 @@ internal sealed class RaftGrainStorage(
         CancellationToken cancellationToken
     )
     {
-        // The grain may change its state during a wait, so all of it is read before the first one.
-        attachment ??= seams.Attachments.Begin(id);
-        var annotation = seams.Annotator.Annotate(id, state);
-        var serialized = await codec.SerializeAsync(id, state, cancellationToken);
-        var expectation = WritePrecondition.Parse(state.ETag);
-
-        var location = await LocateAsync(id, cancellationToken);
-        var command = await codec.CommandAsync<T>(id, location, serialized, expectation, cancellationToken);
-        if (annotation is not null)
-        {
-            command = await annotation.AddToAsync(command, cancellationToken);
-        }
-
-        if (attachment is not null)
-        {
-            await attachment.PrepareAsync(command, cancellationToken);
-        }
-
-        var answer = await proposer.ProposeAsync(
-            new StateCall<T>(id, location, state, attachment),
-            command,
-            cancellationToken
-        );
-        answer.Require(answer is { Result: GrainResult.Written, Record: not null }, id, location);
+        var call = await PrepareWriteAsync(id, state, attachment, cancellationToken);
+        var answer = await proposer.ProposeAsync(call, cancellationToken);
+        answer.Require(answer is { Result: GrainResult.Written, Record: not null }, id, call.Location);
         state.ETag = answer.Record?.Version.ToString();
         state.RecordExists = true;
     }
@@ -187,11 +166,8 @@ internal sealed class RaftGrainStorage(
             await attachment.PrepareAsync(command, cancellationToken);
         }
 
-        var answer = await proposer.ProposeAsync(
-            new StateCall<T>(id, location, state, attachment),
-            command,
-            cancellationToken
-        );
+        var call = new StateCall<T>(id, location, state, attachment, command);
+        var answer = await proposer.ProposeAsync(call, cancellationToken);
         answer.Require(answer.Result is GrainResult.Cleared, id, location);
 
         // If the clear left no record, a first write in doubt may still land; the next write must accept that record
@@ -199,7 +175,7 @@ internal sealed class RaftGrainStorage(
         state.ETag = expectation.AfterReading(answer.Record).ToETag();
         if (mayDelete && !deletes)
         {
-            await DeleteTombstoneAsync(new StateCall<T>(id, location, state, Attachment: null), cancellationToken);
+            await DeleteTombstoneAsync(call, cancellationToken);
         }
 
         if (attachment is not { KeepsMemory: true })
@@ -222,6 +198,35 @@ internal sealed class RaftGrainStorage(
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
+    // It seldom waits. So its many locals stay on the stack, and are not allocated for the wait for the group.
+    private async ValueTask<StateCall<T>> PrepareWriteAsync<T>(
+        RaftStateId id,
+        IGrainState<T> state,
+        IAttachment? attachment,
+        CancellationToken cancellationToken
+    )
+    {
+        // The grain may change its state during a wait, so all of it is read before the first one.
+        attachment ??= seams.Attachments.Begin(id);
+        var annotation = seams.Annotator.Annotate(id, state);
+        var serialized = await codec.SerializeAsync(id, state, cancellationToken);
+        var expectation = WritePrecondition.Parse(state.ETag);
+
+        var location = await LocateAsync(id, cancellationToken);
+        var command = await codec.CommandAsync<T>(id, location, serialized, expectation, cancellationToken);
+        if (annotation is not null)
+        {
+            command = await annotation.AddToAsync(command, cancellationToken);
+        }
+
+        if (attachment is not null)
+        {
+            await attachment.PrepareAsync(command, cancellationToken);
+        }
+
+        return new(id, location, state, attachment, command);
+    }
+
     private async ValueTask<StateLocation> LocateAsync(RaftStateId id, CancellationToken cancellationToken)
     {
         var location = await router.LocateAsync(id.GrainId, id.StateName, cancellationToken);
@@ -235,7 +240,7 @@ internal sealed class RaftGrainStorage(
         {
             var expectation = WritePrecondition.Parse(call.State.ETag);
             var command = new GrainCommand(GrainCommandKind.Delete, call.Location, OperationIds.Next(), expectation);
-            var answer = await proposer.ProposeAsync(call, command, cancellationToken);
+            var answer = await proposer.ProposeAsync(call with { Attachment = null, Command = command }, cancellationToken);
             if (answer.Result is GrainResult.Cleared)
             {
                 call.State.ETag = null;
