@@ -83,10 +83,13 @@ internal sealed class SessionTable
         if (lowWater - known.LowWater > known.Answers.Count)
         {
             // The low-water mark jumps over many numbers without an answer, so the stored answers are walked instead of
-            // the range.
-            foreach (var sequence in known.Answers.Keys.Where(sequence => sequence < lowWater).ToArray())
+            // the range. A dictionary allows removals during the walk.
+            foreach (var sequence in known.Answers.Keys)
             {
-                Forget(session, known, sequence);
+                if (sequence < lowWater)
+                {
+                    Forget(session, known, sequence);
+                }
             }
         }
         else
