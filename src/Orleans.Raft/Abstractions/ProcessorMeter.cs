@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.Versioning;
+using System.Text;
 
 namespace Orleans.Raft;
 
@@ -121,10 +122,11 @@ internal sealed class ProcessorMeter
     {
         try
         {
+            // A reader of text would allocate kilobytes of buffers for each thread.
             var nanoseconds = Directory
                 .EnumerateDirectories("/proc/self/task")
                 .Sum(static thread =>
-                    File.ReadAllText($"{thread}/schedstat").Split(' ') is [_, var ready, ..]
+                    Encoding.ASCII.GetString(File.ReadAllBytes($"{thread}/schedstat")).Split(' ') is [_, var ready, ..]
                     && long.TryParse(ready, CultureInfo.InvariantCulture, out var time)
                         ? time
                         : 0
