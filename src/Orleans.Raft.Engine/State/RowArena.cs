@@ -79,7 +79,7 @@ internal sealed class RowArena
     /// <param name="mayBeLarge">Whether as many bytes are expected again, as during a restore.</param>
     public bool TryClear(bool mayBeLarge = false)
     {
-        var isWorthKeeping = mayBeLarge || _bytes.Length <= Math.Clamp(4L * Length, AlwaysKept, MaxKept);
+        var isWorthKeeping = mayBeLarge || _bytes.Length <= Math.Clamp(16L * Length, AlwaysKept, MaxKept);
         _large.Clear();
         Length = 0;
         _keyCount = 0;
