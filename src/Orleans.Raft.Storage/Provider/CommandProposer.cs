@@ -25,6 +25,15 @@ internal sealed record StateCall<T>(
     /// </summary>
     public long HeldBytes { get; init; } =
         MemoryMarshal.TryGetArray(Command.Payload, out var buffer) ? buffer.Array!.Length - buffer.Count : 0;
+
+    /// <summary>Gives the state the result of its write.</summary>
+    /// <exception cref="RaftException">It was not written.</exception>
+    public void EndWrite(in GrainAnswer answer)
+    {
+        answer.Require(answer is { Result: GrainResult.Written, Record: not null }, Id, Location);
+        State.ETag = answer.Record?.Version.ToString();
+        State.RecordExists = true;
+    }
 }
 
 /// <summary>
@@ -39,16 +48,33 @@ internal sealed partial class CommandProposer(
     ILogger logger
 )
 {
-    /// <summary>Proposes a command, and returns its result.</summary>
+    /// <summary>Proposes a write, and gives the state its new ETag.</summary>
+    /// <inheritdoc cref="ClearAsync" path="/exception"/>
+    public Task WriteAsync<T>(StateCall<T> call, CancellationToken cancellationToken)
+    {
+        if (seams.Coordinator is { } coordinator && coordinator.Covers(call.Id))
+        {
+            return EndWriteAsync(call, CoordinateAsync(coordinator, call, cancellationToken));
+        }
+
+        if (seams.Encoder.Suits(call.Command))
+        {
+            return EndWriteAsync(call, SendEncodedAsync(call, cancellationToken));
+        }
+
+        // Each async method costs a task on the grain's scheduler, so a plain write has only one.
+        return SendAsync(call, endsWrite: true, wait: null, cancellationToken);
+    }
+
+    /// <summary>Proposes a clear, and returns its result.</summary>
     /// <exception cref="InconsistentStateException">The ETag does not match.</exception>
     /// <exception cref="OutcomeUnknownException">Whether it was applied is not known.</exception>
     /// <exception cref="RaftException">It was not applied.</exception>
-    public Task<GrainAnswer> ProposeAsync<T>(StateCall<T> call, CancellationToken cancellationToken) =>
-        call.Command.Kind is GrainCommandKind.Write
-        && seams.Coordinator is { } coordinator
-        && coordinator.Covers(call.Id)
-            ? CoordinateAsync(coordinator, call, cancellationToken)
-            : EncodeAsync(call, cancellationToken);
+    public Task<GrainAnswer> ClearAsync<T>(StateCall<T> call, CancellationToken cancellationToken) =>
+        SendAsync(call, endsWrite: false, wait: null, cancellationToken);
+
+    private static async Task EndWriteAsync<T>(StateCall<T> call, Task<GrainAnswer> sending) =>
+        call.EndWrite(await sending);
 
     private Task<GrainAnswer> CoordinateAsync<T>(
         IWriteCoordinator coordinator,
@@ -66,7 +92,7 @@ internal sealed partial class CommandProposer(
     private Task<GrainAnswer> EncodeAsync<T>(StateCall<T> call, CancellationToken cancellationToken) =>
         seams.Encoder.Suits(call.Command)
             ? SendEncodedAsync(call, cancellationToken)
-            : SendAsync(call, wait: null, cancellationToken);
+            : SendAsync(call, endsWrite: false, wait: null, cancellationToken);
 
     // A method of its own, so that only a write which may be encoded allocates the closure.
     private Task<GrainAnswer> SendEncodedAsync<T>(StateCall<T> call, CancellationToken cancellationToken) =>
@@ -81,6 +107,7 @@ internal sealed partial class CommandProposer(
                         Command = encoded,
                         HeldBytes = call.HeldBytes + held,
                     },
+                    endsWrite: false,
                     wait: null,
                     cancellationToken
                 )
@@ -88,6 +115,7 @@ internal sealed partial class CommandProposer(
 
     private async Task<GrainAnswer> SendAsync<T>(
         StateCall<T> call,
+        bool endsWrite,
         SlotOwnerWait? wait,
         CancellationToken cancellationToken
     )
@@ -134,13 +162,13 @@ internal sealed partial class CommandProposer(
 
         if (answer.Result is GrainResult.NotOwned or GrainResult.Moved)
         {
-            return await FollowAsync(call, answer.Result, wait, cancellationToken);
+            return await FollowAsync(call, endsWrite, answer.Result, wait, cancellationToken);
         }
 
         if (answer.Result is GrainResult.Fenced && !followsInDoubt)
         {
             router.Fences.Learn(call.Location, answer.Fence);
-            return await SendAsync(call, wait, cancellationToken);
+            return await SendAsync(call, endsWrite, wait, cancellationToken);
         }
 
         // The record has the content that the grain knows, in another form (docs/safety/states.md#rewritten-states).
@@ -151,20 +179,27 @@ internal sealed partial class CommandProposer(
         )
         {
             var onTop = call.Command with { Precondition = call.Command.Precondition with { Version = found.Version } };
-            return await SendAsync(call with { Command = onTop }, wait, cancellationToken);
+            return await SendAsync(call with { Command = onTop }, endsWrite, wait, cancellationToken);
         }
 
         // These refusals leave an earlier write in doubt. The encoder or the coordinator may send another command.
         call.Attachment?.ThrowIfRefused(answer, call.Location.Group.Id);
-        if (answer.Result is GrainResult.NoBase or GrainResult.Unreserved or GrainResult.Undeclared)
+        if (answer.Result is not (GrainResult.NoBase or GrainResult.Unreserved or GrainResult.Undeclared))
         {
-            return answer;
+            inDoubt.Remove(call.State);
         }
 
-        inDoubt.Remove(call.State);
-        return answer.Result is GrainResult.Conflict or GrainResult.Fenced
-            ? throw Conflict(call.Command, answer, $"{call.Id} in group {call.Location.Group.Id}", call.State.ETag)
-            : answer;
+        if (answer.Result is GrainResult.Conflict or GrainResult.Fenced)
+        {
+            throw Conflict(call.Command, answer, $"{call.Id} in group {call.Location.Group.Id}", call.State.ETag);
+        }
+
+        if (endsWrite)
+        {
+            call.EndWrite(answer);
+        }
+
+        return answer;
     }
 
     private ValueTask<ReadOnlyMemory<byte>> PassOnAsync<T>(StateCall<T> call, CancellationToken cancellationToken)
@@ -172,20 +207,21 @@ internal sealed partial class CommandProposer(
         var (id, location, _, attachment, command) = call;
         var encoded = attachment?.Encode(command) ?? command.Encode();
         return seams.Interceptor?.ProposeAsync(
-                new(id.GrainId, id.StateName, location.Group, encoded, call.HeldBytes),
-                cancellationToken
-            ) ?? RaftGroup.ProposeAsync(location.Group, encoded, call.HeldBytes, cancellationToken);
+            new(id.GrainId, id.StateName, location.Group, encoded, call.HeldBytes),
+            cancellationToken
+        ) ?? RaftGroup.ProposeAsync(location.Group, encoded, call.HeldBytes, cancellationToken);
     }
 
     private async Task<GrainAnswer> FollowAsync<T>(
         StateCall<T> call,
+        bool endsWrite,
         GrainResult refusal,
         SlotOwnerWait? wait,
         CancellationToken cancellationToken
     )
     {
         (var owner, wait) = await router.FollowAsync(call.Location, refusal, wait, cancellationToken);
-        return await SendAsync(call with { Location = owner }, wait, cancellationToken);
+        return await SendAsync(call with { Location = owner }, endsWrite, wait, cancellationToken);
     }
 
     private static InconsistentStateException Conflict(

@@ -50,18 +50,17 @@ internal sealed class RaftGrainStorage(
     }
 
     /// <inheritdoc/>
-    public async Task WriteAsync<T>(
+    public Task WriteAsync<T>(
         RaftStateId id,
         IGrainState<T> state,
         IAttachment? attachment,
         CancellationToken cancellationToken
     )
     {
-        var call = await PrepareWriteAsync(id, state, attachment, cancellationToken);
-        var answer = await proposer.ProposeAsync(call, cancellationToken);
-        answer.Require(answer is { Result: GrainResult.Written, Record: not null }, id, call.Location);
-        state.ETag = answer.Record?.Version.ToString();
-        state.RecordExists = true;
+        var preparing = PrepareWriteAsync(id, state, attachment, cancellationToken);
+        return preparing.IsCompletedSuccessfully
+            ? proposer.WriteAsync(preparing.Result, cancellationToken)
+            : WriteLaterAsync(preparing, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -167,7 +166,7 @@ internal sealed class RaftGrainStorage(
         }
 
         var call = new StateCall<T>(id, location, state, attachment, command);
-        var answer = await proposer.ProposeAsync(call, cancellationToken);
+        var answer = await proposer.ClearAsync(call, cancellationToken);
         answer.Require(answer.Result is GrainResult.Cleared, id, location);
 
         // If the clear left no record, a first write in doubt may still land; the next write must accept that record
@@ -197,6 +196,9 @@ internal sealed class RaftGrainStorage(
     /// <inheritdoc/>
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    private async Task WriteLaterAsync<T>(ValueTask<StateCall<T>> preparing, CancellationToken cancellationToken) =>
+        await proposer.WriteAsync(await preparing, cancellationToken);
 
     // It seldom waits. So its many locals stay on the stack, and are not allocated for the wait for the group.
     private async ValueTask<StateCall<T>> PrepareWriteAsync<T>(
@@ -240,7 +242,8 @@ internal sealed class RaftGrainStorage(
         {
             var expectation = WritePrecondition.Parse(call.State.ETag);
             var command = new GrainCommand(GrainCommandKind.Delete, call.Location, OperationIds.Next(), expectation);
-            var answer = await proposer.ProposeAsync(call with { Attachment = null, Command = command }, cancellationToken);
+            var delete = call with { Attachment = null, Command = command };
+            var answer = await proposer.ClearAsync(delete, cancellationToken);
             if (answer.Result is GrainResult.Cleared)
             {
                 call.State.ETag = null;
