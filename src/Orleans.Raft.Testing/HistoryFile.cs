@@ -46,19 +46,7 @@ internal static class HistoryFile
             [
                 .. release.Kinds.Select(static one => one.Name).OrderBy(static one => $"{one}", StringComparer.Ordinal),
             ];
-            var after = check.History with
-            {
-                Kinds =
-                [
-                    .. check.History.Kinds.Select(static kind =>
-                        kind with
-                        {
-                            Samples = [.. kind.Samples.Where(static one => !one.IsJudged)],
-                        }
-                    ),
-                ],
-                Releases = [new("", kinds, [Silo])],
-            };
+            var after = check.History with { Releases = [new("", kinds, [Silo])] };
             var former = before.ReleaseOf(Silo)?.Kinds ?? [];
             changed.AddRange(
                 from kind in after.Kinds

@@ -14,6 +14,14 @@ namespace Orleans.Raft.Storage.Tests.Releases;
 /// <summary>Each case is the class of one state in successive releases. All but the last are known to start.</summary>
 public sealed class SampleRulesTests
 {
+    private const string StoredSample = """
+        { "kinds": [{ "grainType": "wallet", "stateName": "s", "samples": [{
+          "class": "Shop.Wallet", "serializer": 1, "wrapper": "", "first": "IEABAQPg",
+          "members": [{ "path": ".Cents", "name": "Shop.Wallet.Cents", "type": "System.Int32",
+            "values": [{ "text": "1", "bytes": "4 1 BQ==", "isLarge": false }, { "text": "2", "bytes": "4 1 CQ==", "isLarge": false }] }],
+          "isPartial": false, "isRolledBack": false }] }] }
+        """;
+
     private static readonly StateSerializer Binary = new(
         new OrleansGrainStorageSerializer(
             new ServiceCollection().AddSerializer().BuildServiceProvider().GetRequiredService<Serializer>()
@@ -221,14 +229,44 @@ public sealed class SampleRulesTests
     [Fact]
     public async Task The_samples_that_0_6_0_has_stored_judge_one_deployment()
     {
-        const string Stored = """
-            { "kinds": [{ "grainType": "wallet", "stateName": "s", "samples": [{
-              "class": "Shop.Wallet", "serializer": 1, "wrapper": "", "first": "IEABAQPg",
-              "members": [{ "path": ".Cents", "name": "Shop.Wallet.Cents", "type": "System.Int32",
-                "values": [{ "text": "1", "bytes": "4 1 BQ==", "isLarge": false }, { "text": "2", "bytes": "4 1 CQ==", "isLarge": false }] }],
-              "isPartial": false, "isRolledBack": false }] }] }
-            """;
-        var history = JsonSerializer.Deserialize<ReleaseHistory>(Stored, ReleaseHistory.Json)!;
+        var history = JsonSerializer.Deserialize<ReleaseHistory>(StoredSample, ReleaseHistory.Json)!;
+
+        Assert.Contains("it would read 0", (await CheckAsync(history, typeof(Wallet.AsRecord))).Refusal);
+        var next = (await CheckAsync(history, typeof(Wallet))).History;
+        Assert.Empty(next.Kinds[0].Samples);
+        Assert.Contains("Cents was stored as number 1", (await CheckAsync(next, typeof(Wallet.AsRecord))).Refusal);
+    }
+
+    [Fact]
+    public async Task A_sample_that_0_7_0_has_replaced_by_a_layout_no_longer_counts()
+    {
+        var judged = StoredSample.Replace("\"isPartial\"", "\"isJudged\": true, \"isPartial\"");
+        var history = JsonSerializer.Deserialize<ReleaseHistory>(judged, ReleaseHistory.Json)!;
+
+        var check = await CheckAsync(history, typeof(Wallet.AsRecord));
+
+        Assert.Null(check.Refusal);
+        Assert.Empty(check.History.Kinds[0].Samples);
+    }
+
+    [Theory]
+    [InlineData(0x777, "which this silo does not have")]
+    [InlineData(0x1001, "of version 2, which this release has no conversion from")]
+    public async Task A_sample_that_the_release_has_no_reader_for_goes_only_if_no_state_needs_it(int id, string text)
+    {
+        var other = StoredSample.Replace("\"serializer\": 1", $"\"serializer\": {id}");
+        var history = JsonSerializer.Deserialize<ReleaseHistory>(other, ReleaseHistory.Json)!;
+
+        var needed = await CheckAsync(history, typeof(Wallet));
+        var unneeded = await CheckAsync(history, typeof(Wallet), new(_ => AsyncEnumerable.Empty<StoredPayload>()));
+
+        Assert.Contains(text, needed.Refusal);
+        Assert.Null(unneeded.Refusal);
+        Assert.Empty(unneeded.History.Kinds[0].Samples);
+    }
+
+    private static async Task<ReleaseCheck> CheckAsync(ReleaseHistory history, Type state, StateSearch? search = null)
+    {
         var services = new ServiceCollection().AddLogging().AddSerializer().BuildServiceProvider();
         var serializers = new StateSerializers(
             "raft",
@@ -240,19 +278,10 @@ public sealed class SampleRulesTests
             NullLogger.Instance
         );
         var release = new Release("raft", new RaftGrainStorageOptions(), serializers, services);
-
-        Assert.Contains("it would read 0", (await CheckAsync(typeof(Wallet.AsRecord))).Refusal);
-        history = (await CheckAsync(typeof(Wallet))).History;
-        Assert.True(Assert.Single(history.Kinds[0].Samples).IsJudged);
-        Assert.Contains("Cents was stored as number 1", (await CheckAsync(typeof(Wallet.AsRecord))).Refusal);
-
-        async Task<ReleaseCheck> CheckAsync(Type state)
-        {
-            var (check, kind) = (new ReleaseCheck(history), new DeclaredKind(GrainType.Create("wallet"), "s", state));
-            await release.Samples.CheckAsync(check, kind, Binary, StateSearch.Blind, isRunning: false);
-            await new LayoutCheck(release, kind, StateSearch.Blind, isRunning: false).RunAsync(check, Binary);
-            return check;
-        }
+        var check = new ReleaseCheck(history);
+        var kind = new DeclaredKind(GrainType.Create("wallet"), "s", state);
+        await release.CheckKindAsync(check, kind, Binary, search ?? StateSearch.Blind, isRunning: false);
+        return check;
     }
 
     private static string ProblemsOf(SampleComparison comparison) =>

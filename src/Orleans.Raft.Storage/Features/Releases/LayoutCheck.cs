@@ -4,8 +4,8 @@ using Orleans.Raft.Storage.States;
 namespace Orleans.Raft.Storage.Releases;
 
 /// <summary>
-/// Decides whether this release's layouts of one kind of state may follow the recorded ones
-/// (docs/safety/states.md#layouts).
+/// Decides whether this release's layouts of one kind of state may follow the recorded ones, and whether it has the
+/// serializers and the versions of the class that its states need (docs/safety/states.md#layouts).
 /// </summary>
 internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearch search, bool isRunning)
 {
@@ -31,28 +31,11 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
     /// <summary>The same for one of the <see cref="UnlistedKinds"/>.</summary>
     public Task RunAsync(ReleaseCheck check, KindSerializer writer) => RunAsync(check, writer.Id, [writer.Id]);
 
-    /// <summary>Refuses the release if a state needs a serializer or a version of the class that it lacks.</summary>
-    public async Task<bool> RefuseIfUsedAsync(ReleaseCheck check, SerializerId id, string formerClass)
-    {
-        var name = SerializerCheck.IdOf($"{kind.GrainType}", id);
-        if (
-            isRunning
-            || Accepted.Contains(name)
-            || !await search.AnyAsync(kind.Name, name, one => one.Serializer == id)
-        )
-        {
-            return false;
-        }
-
-        var serializer = release.Serializers.Find(id);
-        check.Refusals.Add(serializer is null ? ExplainMissing(id) : ExplainVersion(serializer, formerClass));
-        return true;
-    }
-
     private async Task RunAsync(ReleaseCheck check, SerializerId writer, SerializerId[] serializers)
     {
         var found = check.History.Of(kind.Name);
         var layouts = found.AllLayouts.ToList();
+        var samples = found.Samples.ToList();
         foreach (var id in serializers)
         {
             if (release.FamilyOf(kind, id, check.History) is { } family)
@@ -60,15 +43,16 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
                 check.IsKnown &= family.IsRecorded || id != writer;
                 await CompareAsync(check, family, layouts);
             }
-            else if (layouts.Exists(one => one.Serializer == id.Value))
+            else if (!isRunning)
             {
-                await RequireUnusedAsync(check, id, layouts);
+                await RequireUnusedAsync(check, id, layouts, samples);
             }
         }
 
         check.History = check.History.With(
             found with
             {
+                Samples = [.. samples],
                 Layouts = layouts is [] ? null : LayoutFamily.Pruned(layouts),
             }
         );
@@ -169,19 +153,31 @@ internal sealed class LayoutCheck(Release release, DeclaredKind kind, StateSearc
         return state.Serializer.Value != family.Own.Serializer || isOfOtherClass ? [] : family.WritersOf(state.Layout);
     }
 
-    // This release lacks the serializer, or that version of the class.
-    private async Task RequireUnusedAsync(ReleaseCheck check, SerializerId id, List<StateLayout> layouts)
+    // The release may lack the serializer, or that version of the class. Then no state must need it.
+    private async Task RequireUnusedAsync(
+        ReleaseCheck check,
+        SerializerId id,
+        List<StateLayout> layouts,
+        List<ClassSample> samples
+    )
     {
         var name = SerializerCheck.IdOf($"{kind.GrainType}", id);
-        var former = layouts.FindAll(one => one.Serializer == id.Value);
-        var serializer = release.Serializers.Find(id);
-        if (isRunning || former.TrueForAll(one => one.Unneeded?.Contains(name) is true))
+        var former = layouts.FindAll(one => one.Serializer == id.Value && one.Unneeded?.Contains(name) is not true);
+        var sample = samples.FindLast(one => one.Serializer == id.Value && release.VersionOf(kind, id) is null);
+        if ((former.LastOrDefault()?.Class ?? sample?.Class) is not { } formerClass)
         {
             return;
         }
 
-        var isRefused = await RefuseIfUsedAsync(check, id, former[^1].Class);
-        if (!isRefused && (serializer is null || serializer.Version < StateVersions.Of(kind.Stored)))
+        var serializer = release.Serializers.Find(id);
+        if (!Accepted.Contains(name) && await search.AnyAsync(kind.Name, name, one => one.Serializer == id))
+        {
+            check.Refusals.Add(serializer is null ? ExplainMissing(id) : ExplainVersion(serializer, formerClass));
+            return;
+        }
+
+        samples.RemoveAll(one => one.Serializer == id.Value);
+        if (serializer is null || serializer.Version < StateVersions.Of(kind.Stored))
         {
             former.ForEach(one => layouts[layouts.IndexOf(one)] = one with { Unneeded = With(one.Unneeded, [name]) });
         }

@@ -139,6 +139,10 @@ internal sealed class Release(
             }
             : null;
 
+    /// <summary>The version of a kind's class in a serializer id; null if this release can't read such states.</summary>
+    public int? VersionOf(DeclaredKind kind, SerializerId id) =>
+        Serializers.Find(id) is { } serializer && AsReadBy(kind, serializer) is not null ? serializer.Version : null;
+
     /// <summary>Null if this release has no class or no contract for that serializer id.</summary>
     public StateLayout? LayoutOf(DeclaredKind kind, SerializerId id) =>
         _layouts.GetOrAdd(
@@ -219,12 +223,24 @@ internal sealed class Release(
         var check = new ReleaseCheck(history);
         foreach (var kind in Kinds.Concat(Opened.In(history)))
         {
-            await Samples.CheckAsync(check, kind, writer.For(kind.Stored), search, isRunning);
-            await new LayoutCheck(this, kind, search, isRunning).RunAsync(check, writer.For(kind.Stored));
+            await CheckKindAsync(check, kind, writer.For(kind.Stored), search, isRunning);
         }
 
         await CheckUnlistedAsync(check, isRunning);
         return check;
+    }
+
+    /// <summary>The part of that check for one kind of state.</summary>
+    public async Task CheckKindAsync(
+        ReleaseCheck check,
+        DeclaredKind kind,
+        StateSerializer writer,
+        StateSearch search,
+        bool isRunning
+    )
+    {
+        await new LayoutCheck(this, kind, search, isRunning).RunAsync(check, writer);
+        await Samples.CheckAsync(check, kind, writer, search, isRunning);
     }
 
     /// <summary>The part of that check for events and durable collections.</summary>

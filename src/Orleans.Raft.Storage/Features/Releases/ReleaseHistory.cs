@@ -44,9 +44,7 @@ internal sealed record KindHistory(string GrainType, string StateName, ClassSamp
             .ToList();
         return this with
         {
-            Samples = restored.Samples.All(sample =>
-                Samples.Any(one => one.IsSameAs(sample) && (sample.IsJudged || !one.IsJudged))
-            )
+            Samples = restored.Samples.All(sample => Samples.Any(sample.IsSameAs))
                 ? Samples
                 : [.. restored.Samples, .. Samples.Where(one => !restored.Samples.Any(one.IsSameAs))],
             Layouts = older is [] && Layouts is null ? null : [.. older, .. AllLayouts.Select(Merged)],

@@ -23,9 +23,7 @@ internal sealed record ClassSample(string Class, uint Serializer, string Wrapper
     /// <summary>Whether an earlier release has started since this one last did.</summary>
     public bool IsRolledBack { get; init; }
 
-    /// <summary>
-    /// Whether a release has read it rightly, and has recorded a layout in its place.
-    /// </summary>
+    /// <summary>Whether 0.7.0 has recorded a layout in its place, so that it no longer counts.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsJudged { get; init; }
 

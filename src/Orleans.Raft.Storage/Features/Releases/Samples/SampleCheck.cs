@@ -11,7 +11,8 @@ namespace Orleans.Raft.Storage.Releases;
 /// </summary>
 /// <remarks>
 /// Nothing is known of a serializer of the application. So each release leaves a <see cref="ClassSample"/>, and later
-/// ones read it with their own classes. 0.6.0 has done that for all serializers, and its samples are judged once.
+/// ones read it with their own classes. 0.6.0 has done that for all serializers. Its samples are judged once, and then
+/// give way to the layouts that the <see cref="LayoutCheck"/> has recorded before.
 /// </remarks>
 internal sealed partial class SampleCheck(Release release, TimeProvider time, ILogger logger)
 {
@@ -55,40 +56,15 @@ internal sealed partial class SampleCheck(Release release, TimeProvider time, IL
         var found = check.History.Of(kind.Name);
         var open = found
             .Samples.Where(static one => !one.IsJudged)
-            .ToLookup(one => Serializers.Find(new(one.Serializer))?.Version ?? writer.Version);
+            .ToLookup(one => release.VersionOf(kind, new(one.Serializer)));
         var isSampled = release.ContractOf(writer) is null;
-        List<ClassSample> samples = [.. found.Samples.Where(static one => one.IsJudged)];
-        foreach (var version in open.Select(static one => one.Key).Union(isSampled ? [writer.Version] : []))
+        var versions = open.Select(static one => one.Key).OfType<int>();
+        List<ClassSample> samples = [.. open[null]];
+        foreach (var version in versions.Union(isSampled ? [writer.Version] : []))
         {
             var serializer = writer.In(version);
-            if (release.AsReadBy(kind, serializer) is not { } state)
-            {
-                foreach (var former in open[version].DistinctBy(static one => one.Serializer))
-                {
-                    await new LayoutCheck(release, kind, search, isRunning).RefuseIfUsedAsync(
-                        check,
-                        new(former.Serializer),
-                        former.Class
-                    );
-                }
-
-                if (isRunning)
-                {
-                    samples.AddRange(open[version]);
-                }
-
-                continue;
-            }
-
-            if (
-                await SampleOfAsync(state, serializer) is not { } own
-                || await TryInTimeAsync(state, () =>
-                    SampleRules.Compare([.. open[version]], own, (sample, isLenient) =>
-                        Read(state, sample, own, isLenient)
-                    )
-                )
-                    is not { } comparison
-            )
+            var state = release.AsReadBy(kind, serializer)!;
+            if (await CompareAsync(state, serializer, [.. open[version]]) is not { } comparison)
             {
                 samples.AddRange(open[version]);
                 continue;
@@ -101,17 +77,28 @@ internal sealed partial class SampleCheck(Release release, TimeProvider time, IL
                 continue;
             }
 
-            samples.AddRange(
-                from one in comparison.Samples
-                let hasLayout = Serializers.Find(new(one.Serializer)) is { } reader
-                    && release.ContractOf(reader) is not null
-                where !hasLayout || !ReferenceEquals(one, own)
-                select hasLayout ? one with { IsJudged = true } : one
-            );
+            samples.AddRange(comparison.Samples.Where(one => release.ContractOf(SerializerOf(one)) is null));
             await JudgeAsync(check, state, comparison, search);
         }
 
         check.History = check.History.With(found with { Samples = [.. samples] });
+    }
+
+    // Null if it takes too long.
+    private async Task<SampleComparison?> CompareAsync(
+        DeclaredKind state,
+        StateSerializer serializer,
+        ClassSample[] earlier
+    )
+    {
+        if (await SampleOfAsync(state, serializer) is not { } own)
+        {
+            return null;
+        }
+
+        return await TryInTimeAsync(state, () =>
+            SampleRules.Compare(earlier, own, (sample, isLenient) => Read(state, sample, own, isLenient))
+        );
     }
 
     private async Task JudgeAsync(
@@ -126,22 +113,12 @@ internal sealed partial class SampleCheck(Release release, TimeProvider time, IL
             var same in comparison.Conflicts.Reverse().GroupBy(static one => new SerializerId(one.Sample.Serializer))
         )
         {
-            if (Serializers.Find(same.Key) is not { } serializer)
-            {
-                await new LayoutCheck(release, state, search, isRunning: false).RefuseIfUsedAsync(
-                    check,
-                    same.Key,
-                    same.First().Sample.Class
-                );
-                continue;
-            }
-
             var problems = string.Join(
                 "; ",
                 same.SelectMany(static one => one.Problems).Distinct().Take(MaxShownProblems)
             );
             var typed = same.All(static one => one.FailsLoudly)
-                ? TypedSerializer.For(state.Stored, serializer.Serializer)
+                ? TypedSerializer.For(state.Stored, Serializers.Of(same.Key).Serializer)
                 : null;
             var isRefused = await RefuseAsync(problems, "Undo the change.", one =>
                 one.Serializer == same.Key && (typed is null || !CanRead(typed, one.Bytes))
@@ -206,16 +183,13 @@ internal sealed partial class SampleCheck(Release release, TimeProvider time, IL
         }
     }
 
-    private SampleReading Read(DeclaredKind state, ClassSample sample, ClassSample own, bool isLenient) =>
-        Serializers.Find(new(sample.Serializer)) is { } serializer
-            ? new SampleReader(
-                sample,
-                own,
-                TypedSerializer.For(state.Class, serializer.Serializer),
-                release.Shapes,
-                isLenient
-            ).Read()
-            : new() { Problems = { "its serializer is missing" } };
+    private StateSerializer SerializerOf(ClassSample sample) => Serializers.Of(new(sample.Serializer));
+
+    private SampleReading Read(DeclaredKind state, ClassSample sample, ClassSample own, bool isLenient)
+    {
+        var typed = TypedSerializer.For(state.Class, SerializerOf(sample).Serializer);
+        return new SampleReader(sample, own, typed, release.Shapes, isLenient).Read();
+    }
 
     // A computed property of the application may loop without end on made-up values. That must not keep the silo from
     // starting.
