@@ -216,8 +216,6 @@ public sealed class MixedReleaseTests : ReleaseScene
         Assert.Equal(Many, await CountAsync(2, euros));
         Assert.Equal(Many, await Until.AsyncTrue(() => CountAsync(1, cents), static _ => true));
 
-        await Until.AsyncTrue(HistoryAsync, static found => found.History.Cursors is not null);
-
         // A silo of 0.7.0 would define this.
         var groups = Silos[0].GetRequiredKeyedService<IndexGroups>(Provider);
         var states = (await groups.FindAsync("amount", 1, default))[0].States;
@@ -233,7 +231,7 @@ public sealed class MixedReleaseTests : ReleaseScene
         // No further silo starts, which could notice that the deployment has ended.
         await Silos.StopAsync(1);
         Assert.Equal(Many, await Until.AsyncTrue(() => CountAsync(2, euros), static _ => true));
-        await Until.AsyncTrue(HistoryAsync, static found => found.History is { Selectors.Length: 1, Cursors: null });
+        await Until.AsyncTrue(HistoryAsync, static found => found.History.Selectors?.Length == 1);
         await Until.AsyncTrue(() => groups.FindAsync(helper.Name, 1, default), static helpers => helpers is []);
     }
 

@@ -33,13 +33,14 @@ public sealed class SelectorComparisonTests : IDisposable
     private HistoryStore Store => new(_old.Get<GroupRouter>());
 
     [Fact]
-    public void After_the_first_pass_any_silo_of_the_release_finds_what_other_code_writes() =>
+    public void After_its_first_pass_a_silo_reads_only_what_is_written_and_finds_what_differs() =>
         _model.Order.Run(async () =>
         {
             await BeginAsync(states: 600);
-            await Store.ChangeAsync(ComparisonOf(_new).ShareIn, default);
             var compared = 0;
             using var second = new IndexSilo(_model, Carts.On("by-text", cart => Trim(cart.Text)));
+            Assert.Equal(Compared.Same, await CompareAsync(second));
+            compared = 0;
             await _old.FillAsync(100);
             Assert.Equal(Compared.Same, await CompareAsync(second));
             Assert.Equal(100, compared);
@@ -106,7 +107,6 @@ public sealed class SelectorComparisonTests : IDisposable
             await (hasCursor ? BeginAsync() : _old.BuildAsync());
             await _plain.WriteAsync(1, Differing);
             Assert.Equal(Compared.Same, await CompareAsync(_new));
-            Assert.Same(ReleaseHistory.Empty, ComparisonOf(_new).ShareIn(ReleaseHistory.Empty));
 
             await _old.BuildAsync();
             Assert.Equal(GrainOf(1), (await CompareAsync(_new)).Different);
@@ -135,13 +135,12 @@ public sealed class SelectorComparisonTests : IDisposable
         });
 
     [Fact]
-    public void A_rebuild_that_was_seen_leads_to_a_new_pass_although_a_cursor_is_shared() =>
+    public void A_rebuild_that_was_seen_leads_to_a_new_pass() =>
         _model.Order.Run(async () =>
         {
             await _new.WriteAsync(1, Differing);
             await _new.BuildAsync();
             Assert.Equal(Compared.Same, await CompareAsync(_new));
-            await Store.ChangeAsync(ComparisonOf(_new).ShareIn, default);
 
             await IndexGroups.ProposeAsync(_model[0], new(IndexCommandKind.Rebuild, _old.Index.Id), default);
             Assert.True(await HasWorkAsync(_new));
@@ -229,7 +228,7 @@ public sealed class SelectorComparisonTests : IDisposable
     {
         var groups = silo.Get<IndexGroups>();
         var keys = new StoredKeys(silo.Index, groups, silo.Get<StateSerializers>(), static () => { });
-        _comparisons.TryAdd(silo, new(silo.Index, "new", groups, keys, Retention));
+        _comparisons.TryAdd(silo, new(silo.Index, groups, keys, Retention));
         return _comparisons[silo];
     }
 

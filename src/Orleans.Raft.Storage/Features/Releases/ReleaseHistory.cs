@@ -110,9 +110,6 @@ internal sealed record ReleaseHistory(KindHistory[] Kinds)
     /// <summary>Changes whenever an index is told to build again.</summary>
     public Guid? LastRebuild { get; init; }
 
-    /// <summary>The cursors that a <see cref="SelectorComparison"/> has shared, by their stamps.</summary>
-    public Dictionary<string, byte[]>? Cursors { get; init; }
-
     /// <summary>The latest last.</summary>
     public SiloRelease[]? Releases { get; init; }
 
@@ -166,7 +163,7 @@ internal sealed record ReleaseHistory(KindHistory[] Kinds)
 
     /// <summary>The history in which no earlier comparison of an index counts; this very object if there is none.</summary>
     public ReleaseHistory AfterRebuild() =>
-        Selectors is null ? this : this with { LastRebuild = Platform.Current.NewGuid(), Cursors = null };
+        Selectors is null ? this : this with { LastRebuild = Platform.Current.NewGuid() };
 
     public SiloRelease? ReleaseOf(string silo) => Releases?.FirstOrDefault(one => one.Silos.Contains(silo));
 

@@ -41,9 +41,6 @@ internal sealed partial class SelectorCheck(
     // The hash of the code that has filled an index whose entries could not be compared. No silo has it.
     private const string Unknown = "unknown";
 
-    // Stored histories may have this hash for the silos of 0.6.0, which recorded none.
-    private const string Unrecorded = "unrecorded";
-
     private static readonly TimeSpan QueryLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -76,10 +73,11 @@ internal sealed partial class SelectorCheck(
         {
             try
             {
+                // This uses no cursors. They turn the state feed on, which a release that is refused must not do.
                 if (
                     !isRunning
                     && !_verified.Contains(index)
-                    && await VerifyAsync(Disputes[index.Id], check.History, cancellationToken) is { } grain
+                    && await Disputes[index.Id].Keys.FindDifferentAsync(cancellationToken) is { } grain
                 )
                 {
                     check.Refusals.Add(Explain(index, grain));
@@ -211,13 +209,12 @@ internal sealed partial class SelectorCheck(
             LogVerifying(release.Provider, own.Key.Stored.Name)
         );
         var retention = release.Options.ChangeRetention;
-        return new(own.Key, own.Value, keys, new(own.Key, own.Value, groups, keys, retention));
+        return new(own.Key, own.Value, keys, new(own.Key, groups, keys, retention));
     }
 
     private IEnumerable<LocalIndex> ChangedIn(ReleaseHistory history) =>
         from own in Codes
-        where
-            OthersThan(own.Value, history.Selectors ?? []).Any(static one => !Is(one, Unknown) && !Is(one, Unrecorded))
+        where OthersThan(own.Value, history.Selectors ?? []).Any(static one => !Is(one, Unknown))
         select own.Key;
 
     private async Task<SiloReply<bool?>[]> TellAsync(LocalIndex index, CancellationToken cancellationToken)
@@ -259,23 +256,6 @@ internal sealed partial class SelectorCheck(
         where other.Silos.Any(silo => silo != host.Silo && !host.Peers.IsGone(silo))
         from code in other.Selectors ?? []
         select code;
-
-    // Cursors turn the state feed on, so a release that is refused must not get so far. If the index will be disputed,
-    // they are then brought to its end, so that the first queries need not wait for that.
-    private static async Task<GrainId?> VerifyAsync(
-        Dispute dispute,
-        ReleaseHistory history,
-        CancellationToken cancellationToken
-    )
-    {
-        var different = await dispute.Keys.FindDifferentAsync(cancellationToken);
-        if (different is not null || OthersThan(dispute.Code, history.Selectors ?? []) is [])
-        {
-            return different;
-        }
-
-        return (await dispute.Comparison.CompareAsync(history, cancellationToken)).Different;
-    }
 
     // A comparison must begin after the query that it serves. All that come while one runs share the next.
     private Task<Compared> CompareSoonAsync(Dispute dispute)
@@ -332,7 +312,10 @@ internal sealed partial class SelectorCheck(
         var history = dispute.IsSettled ? null : await ReadDisputeAsync(dispute, stopping);
         if (history is not null && !await TryEndAsync(dispute, history, stopping))
         {
-            await KeepUpAsync(dispute, history, stopping);
+            if (await dispute.Comparison.HasWorkAsync(history, stopping))
+            {
+                await CompareSoonAsync(dispute).WaitAsync(stopping);
+            }
         }
         else if (dispute is { IsSettled: true, NeedsCleanup: true })
         {
@@ -342,22 +325,6 @@ internal sealed partial class SelectorCheck(
             await groups.DropHelpersAsync(dispute.Index.Stored, stopping);
             dispute.NeedsCleanup = false;
         }
-    }
-
-    private async Task KeepUpAsync(Dispute dispute, ReleaseHistory history, CancellationToken stopping)
-    {
-        if (await dispute.Comparison.HasWorkAsync(history, stopping))
-        {
-            await CompareSoonAsync(dispute).WaitAsync(stopping);
-        }
-
-        if (!ReferenceEquals(Share(history), history))
-        {
-            await store.ChangeAsync(Share, stopping);
-        }
-
-        ReleaseHistory Share(ReleaseHistory now) =>
-            OthersThan(dispute.Code, now.Selectors ?? []) is [] ? now : dispute.Comparison.ShareIn(now);
     }
 
     // False if other code still runs. Queries go on with their comparisons meanwhile.
@@ -391,9 +358,6 @@ internal sealed partial class SelectorCheck(
                 now with
                 {
                     Selectors = [.. (now.Selectors ?? []).Union([dispute.Code]).Except(others.Except(InUse(now)))],
-
-                    // The silos share those of other disputes again.
-                    Cursors = null,
                 },
             stopping
         );

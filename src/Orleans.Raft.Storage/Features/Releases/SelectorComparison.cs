@@ -23,7 +23,7 @@ internal sealed record Compared(GrainId? Different = null, string? Incomplete = 
 /// <para>
 /// It is a consumer of the feed, with one <b>cursor</b> for each group. It starts the group's recording, passes over
 /// all states once, and from then on compares those that the <see cref="FeedRows"/> name. A cursor stays before a state
-/// that differs. A finished one is stored in the history, so that other silos with this code need no pass.
+/// that differs.
 /// </para>
 /// <para>
 /// The feed names only writes, but index keys also change in two other ways. A builder gives them to a pending state,
@@ -32,26 +32,16 @@ internal sealed record Compared(GrainId? Different = null, string? Incomplete = 
 /// </para>
 /// </remarks>
 /// <param name="index">The index.</param>
-/// <param name="code">Its id and the hash of its selectors.</param>
 /// <param name="groups">The provider's groups.</param>
 /// <param name="keys">Compares single states.</param>
 /// <param name="retention">How long the groups keep their changes.</param>
-internal sealed class SelectorComparison(
-    LocalIndex index,
-    string code,
-    IndexGroups groups,
-    StoredKeys keys,
-    TimeSpan retention
-)
+internal sealed class SelectorComparison(LocalIndex index, IndexGroups groups, StoredKeys keys, TimeSpan retention)
 {
     private const int Parallelism = 64;
     private const int KeysPerStep = 2 * IndexPage.MaxPending;
 
     // A group needs a second attempt only if its stamp changes, or if its recording ends.
     private const int MaxAttempts = 4;
-
-    // Each query of a disputed index reads the history.
-    private const int MaxSharedCursors = 1024;
 
     private readonly ConcurrentDictionary<RaftGroupId, Cursor> _cursors = new();
 
@@ -68,7 +58,7 @@ internal sealed class SelectorComparison(
         {
             var page = await IndexGroups.ReadAsync(group, Definition, cancellationToken, RaftReadOptions.Local);
             var cursor = _cursors.GetValueOrDefault(group.Id, Cursor.None);
-            if (cursor.Stamp != StampOf(group, page, history) || !await IsIdleAsync(group, cursor))
+            if (cursor.Stamp != StampOf(page, history) || !await IsIdleAsync(group, cursor))
             {
                 hasWork = true;
             }
@@ -110,30 +100,13 @@ internal sealed class SelectorComparison(
         }
     }
 
-    /// <summary>The history with this silo's finished cursors; this very object if it has no use for them.</summary>
-    public ReleaseHistory ShareIn(ReleaseHistory history)
-    {
-        var shared = new Dictionary<string, byte[]>(history.Cursors ?? []);
-        var count = shared.Count;
-        var finished = _cursors.Values.Where(static one => one.IsFinished);
-        foreach (var cursor in finished.OrderBy(static one => one.Stamp, StringComparer.Ordinal))
-        {
-            if (shared.Count < MaxSharedCursors)
-            {
-                shared.TryAdd(cursor.Stamp!, cursor.Part.ToByteArray());
-            }
-        }
-
-        return shared.Count == count ? history : history with { Cursors = shared };
-    }
-
     /// <summary>Call it when the dispute has ended, because nothing watches the stamps from then on.</summary>
     public void Forget() => _cursors.Clear();
 
     // Null unless the index is ready in the group.
-    private string? StampOf(IRaftGroup group, IndexPage page, ReleaseHistory history) =>
+    private string? StampOf(IndexPage page, ReleaseHistory history) =>
         page.Index is { Stage: IndexStage.Ready } built
-            ? $"{code} {group.Id.Index} {page.Slots} {built.Walked} {groups.RecoveredAt} {history.LastRebuild:N}"
+            ? $"{page.Slots} {built.Walked} {groups.RecoveredAt} {history.LastRebuild:N}"
             : null;
 
     // A result counts only if the group has the same stamp before and after it.
@@ -144,10 +117,9 @@ internal sealed class SelectorComparison(
     )
     {
         var page = await IndexGroups.ReadAsync(group, Definition, cancellationToken);
-        for (var attempt = 0; attempt < MaxAttempts && StampOf(group, page, history) is { } stamp; attempt++)
+        for (var attempt = 0; attempt < MaxAttempts && StampOf(page, history) is { } stamp; attempt++)
         {
-            // A silo that has given a cursor up does not take another's, which may be just as outdated.
-            var cursor = _cursors.GetOrAdd(group.Id, _ => Cursor.SharedIn(history, stamp));
+            var cursor = _cursors.GetValueOrDefault(group.Id, Cursor.None);
             if (cursor.Stamp != stamp)
             {
                 cursor = await BeginAsync(group, stamp, cancellationToken);
@@ -155,7 +127,7 @@ internal sealed class SelectorComparison(
 
             var found = await FollowAsync(group, cursor, cancellationToken);
             page = await IndexGroups.ReadAsync(group, Definition, cancellationToken);
-            if (found is not null && StampOf(group, page, history) == stamp)
+            if (found is not null && StampOf(page, history) == stamp)
             {
                 return (page, found);
             }
@@ -317,10 +289,5 @@ internal sealed class SelectorComparison(
         public static Cursor None { get; } = new(null, new(), []);
 
         public bool IsFinished => Stamp is not null && !Part.HasListedUntil && Pending.Count == 0;
-
-        public static Cursor SharedIn(ReleaseHistory history, string stamp) =>
-            history.Cursors?.GetValueOrDefault(stamp) is { } part
-                ? new(stamp, FeedPart.Parser.ParseFrom(part), [])
-                : None;
     }
 }
