@@ -126,21 +126,14 @@ internal sealed partial class CatalogGuard(Release release, IFeatureHost host, G
         }
     }
 
-    // This silo's own catalog may be outdated, so it only saves a request if there is something to record.
     private async Task<string?> RecordAsync()
     {
-        var found = _metadata.Known;
-        for (var isCurrent = false; ; isCurrent = true)
+        var found = await ChangeCatalogAsync(static now => now);
+        while (true)
         {
             var history = found.History;
             var check = await CheckAsync(history);
-            var isRecorded = ReferenceEquals(check.History, history);
-            if (check.Refusal is null && isRecorded && isCurrent)
-            {
-                return null;
-            }
-
-            if (check.Refusal is { } refusal && isCurrent)
+            if (check.Refusal is { } refusal)
             {
                 var reason = Explain(refusal);
                 LogStopping(reason);
@@ -148,9 +141,14 @@ internal sealed partial class CatalogGuard(Release release, IFeatureHost host, G
                 return reason;
             }
 
+            if (ReferenceEquals(check.History, history))
+            {
+                return null;
+            }
+
+            // If another silo has changed the layouts meanwhile, the next round checks those.
             var before = found.Layouts;
-            var hasNews = check.Refusal is null && !isRecorded;
-            found = await ChangeCatalogAsync(now => hasNews && now.Layouts == before ? now.With(check.History) : now);
+            found = await ChangeCatalogAsync(now => now.Layouts == before ? now.With(check.History) : now);
             check.Remarks.ForEach(LogRemark);
         }
     }

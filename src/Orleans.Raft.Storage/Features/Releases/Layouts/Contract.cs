@@ -47,7 +47,6 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
     private readonly Dictionary<string, TypeLayout> _described = [];
     private readonly Queue<(string Name, Func<TypeLayout> Describe)> _open = new();
     private readonly ConcurrentDictionary<Type, ClassFields> _fields = new();
-    private readonly ConcurrentDictionary<Type, bool> _exact = new();
     private readonly ConcurrentDictionary<string, (string Key, string? Name)[]> _implied = new();
 
     public abstract IPayloadFormat Format { get; }
@@ -102,9 +101,7 @@ internal abstract class Contract(IGrainStorageSerializer serializer, StateShapes
 
     /// <summary>Whether the types alone show that each value of a member is read as it was written.</summary>
     public bool IsExact(Type declared) =>
-        _exact.GetOrAdd(declared, one =>
-            Reach(one, PartsThatMustBeExact).Types.Values.All(static type => type.IsExact)
-        );
+        Reach(declared, PartsThatMustBeExact).Types.Values.All(static type => type.IsExact);
 
     /// <summary>Which fields of a class are stored; null if it is not stored by its members.</summary>
     public ClassFields? FieldsOf(Type type)
