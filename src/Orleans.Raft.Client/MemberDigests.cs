@@ -6,6 +6,8 @@ using System.IO.Hashing;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 
 namespace Orleans.Raft;
 
@@ -23,7 +25,7 @@ namespace Orleans.Raft;
 /// paths that both have. A member that only one side has was added, removed or renamed, which misreads nothing.
 /// </para>
 /// </remarks>
-internal sealed class MemberDigests
+internal sealed partial class MemberDigests
 {
     /// <summary>The hash of a path, and its digest, both little-endian.</summary>
     public const int EntrySize = 2 * sizeof(uint);
@@ -38,6 +40,7 @@ internal sealed class MemberDigests
 
     private static readonly ConcurrentDictionary<Type, Shape> Shapes = new();
     private static readonly ConcurrentDictionary<Type, ulong> Builds = new();
+    private static readonly ConcurrentDictionary<string, bool> Reported = new();
 
     private readonly Dictionary<uint, (uint Digest, Place Place)> _found = [];
     private readonly Queue<(Place Place, List<object> Values)> _open = new();
@@ -76,6 +79,34 @@ internal sealed class MemberDigests
         }
 
         return bytes;
+    }
+
+    /// <summary>
+    /// The digests of a state that a silo sends to a client. If the silo can't read it, there are none, because the
+    /// client may not need the state, or may be able to read it.
+    /// </summary>
+    /// <param name="kind">Names all such states in the log, which has one warning for them.</param>
+    /// <param name="read">Reads the state with the silo's class; null if there is nothing to compare.</param>
+    /// <param name="services">The silo's services.</param>
+    public static byte[] OfState(string kind, Func<object?> read, IServiceProvider services)
+    {
+        object? state;
+        try
+        {
+            state = read();
+        }
+        catch (Exception exception) when (exception is not OutOfMemoryException)
+        {
+            // Serializers and the application's own callbacks may throw anything.
+            if (services.GetService<ILogger<MemberDigests>>() is { } logger)
+            {
+                LogUnchecked(logger, Reported.TryAdd(kind, true) ? LogLevel.Warning : LogLevel.Debug, exception, kind);
+            }
+
+            return [];
+        }
+
+        return Of([state]);
     }
 
     /// <summary>Compares the values that this process has read with the sender's digests.</summary>
@@ -266,6 +297,12 @@ internal sealed class MemberDigests
             followsSent = isSent;
         }
     }
+
+    [LoggerMessage(
+        Message = "This silo can't read a state of {Kind}, so the client that gets it can't check that it reads the "
+            + "same values."
+    )]
+    private static partial void LogUnchecked(ILogger logger, LogLevel level, Exception exception, string kind);
 
     /// <summary>A path, the member in which it ends, and whether a property on it has accessors of its own.</summary>
     private sealed record Place(string Path, string Member, int Depth, bool HasOwnCode);

@@ -125,26 +125,28 @@ public sealed class RaftStateChange : IOnDeserialized
     /// <summary>Reads the state as its grain declares it, on a copy that a silo is about to send to a client.</summary>
     internal void AddDigests()
     {
-        try
+        if (_services is not null && Kind is not RaftStateChangeKind.Cleared)
         {
-            var declared = _services?.GetKeyedService<DeclaredClassOf>(StorageName)?.Invoke(GrainId.Type, StateName);
-            if (declared is null || Kind is RaftStateChangeKind.Cleared)
-            {
-                return;
-            }
+            _digests = MemberDigests.OfState($"{GrainId.Type}/{StateName}", ReadAsDeclared, _services);
+        }
+    }
 
-            // A conversion changes values on purpose.
-            var asked = Wrapper?.IsLog is true ? typeof(List<>).MakeGenericType(declared) : declared;
-            if (VersionOf(asked) == (_serializer >> StateVersions.Shift) + 1)
-            {
-                var read = typeof(RaftStateChange).GetMethod(nameof(GetState), Type.EmptyTypes)!;
-                _digests = MemberDigests.Of([read.MakeGenericMethod(asked).Invoke(this, null)]);
-            }
-        }
-        catch (Exception exception) when (exception is not OutOfMemoryException)
+    private object? ReadAsDeclared()
+    {
+        if (_services?.GetKeyedService<DeclaredClassOf>(StorageName)?.Invoke(GrainId.Type, StateName) is not { } own)
         {
-            // This silo has no values to compare. The client may not need the state, or may be able to read it.
+            return null;
         }
+
+        // A conversion changes values on purpose.
+        var asked = Wrapper?.IsLog is true ? typeof(List<>).MakeGenericType(own) : own;
+        if (VersionOf(asked) != (_serializer >> StateVersions.Shift) + 1)
+        {
+            return null;
+        }
+
+        var read = typeof(RaftStateChange).GetMethod(nameof(GetState), Type.EmptyTypes)!;
+        return read.MakeGenericMethod(asked).Invoke(this, null);
     }
 
     private T? Read<T>(IGrainStorageSerializer serializer)

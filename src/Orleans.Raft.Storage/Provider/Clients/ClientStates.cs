@@ -33,15 +33,7 @@ internal sealed class ClientStates(StateSerializers stored, Serializer serialize
             static (type, binary) => TypedSerializer.For(type, new OrleansGrainStorageSerializer(binary)),
             serializer
         );
-        try
-        {
-            return MemberDigests.Of([reader.Read(state)]);
-        }
-        catch (Exception exception) when (exception is not OutOfMemoryException)
-        {
-            // The client reports a state that it can't read, with its grain.
-            return [];
-        }
+        return MemberDigests.OfState($"{declared}", () => reader.Read(state), EventReader.ServicesOf(serializer));
     }
 
     /// <exception cref="RaftException">Orleans cannot serialize the class.</exception>
