@@ -41,6 +41,9 @@ internal sealed partial class SelectorCheck(
     // The hash of the code that has filled an index whose entries could not be compared. No silo has it.
     private const string Unknown = "unknown";
 
+    // Stored histories may have this hash for the silos of 0.6.0, which recorded none.
+    private const string Unrecorded = "unrecorded";
+
     private static readonly TimeSpan QueryLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -214,7 +217,8 @@ internal sealed partial class SelectorCheck(
 
     private IEnumerable<LocalIndex> ChangedIn(ReleaseHistory history) =>
         from own in Codes
-        where OthersThan(own.Value, history.Selectors ?? []).Any(static one => !Is(one, Unknown))
+        where
+            OthersThan(own.Value, history.Selectors ?? []).Any(static one => !Is(one, Unknown) && !Is(one, Unrecorded))
         select own.Key;
 
     private async Task<SiloReply<bool?>[]> TellAsync(LocalIndex index, CancellationToken cancellationToken)
