@@ -38,10 +38,10 @@ internal sealed class ReplicaRowPrefixCache(IKeyedStateMachine machine, IBackgro
     /// <summary>A command replaces a row. A deleted one is empty, and has no head.</summary>
     public void OnChanged(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> row)
     {
-        if (_kept is var (table, owner))
+        if (_kept is { } kept)
         {
             var head = row.IsEmpty ? [] : row.Span[..machine.HeadBytesOf(key[1..], row)];
-            table.Set(owner, key, head, row.Length);
+            kept.Table.Set(kept.Owner, key, head, row.Length);
             if (++_unasked > MostUnasked)
             {
                 _kept = null;

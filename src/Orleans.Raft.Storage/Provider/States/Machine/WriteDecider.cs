@@ -50,9 +50,10 @@ internal sealed class WriteDecider(
             HasRecord = row is not null || hint.HasRow,
             FormerIndexKeys = stored?.IndexKeys ?? hint.Excerpt,
         };
-        if (Check(write, isHinted: !hint.IsNone, extension) is var (result, fence))
+        if (Check(write, isHinted: !hint.IsNone, extension) is { } refusal)
         {
-            return new(result, constants.Groups, result is GrainResult.Conflict ? stored : null) { Fence = fence };
+            var conflicting = refusal.Result is GrainResult.Conflict ? stored : null;
+            return new(refusal.Result, constants.Groups, conflicting) { Fence = refusal.Fence };
         }
 
         return Commit(ref write, key, row?.Length ?? hint.RowBytes, extension);
