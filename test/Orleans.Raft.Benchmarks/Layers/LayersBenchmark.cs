@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text;
 using Orleans.Raft.Benchmarks.Callers;
+using Orleans.Raft.Benchmarks.Hosting;
 
 namespace Orleans.Raft.Benchmarks.Layers;
 
@@ -112,7 +113,7 @@ internal sealed class LayersBenchmark : IBenchmark
         var elapsed = clock.Elapsed.TotalSeconds;
 
         // The work that the writes leave behind, such as their way into RocksDB, is theirs too.
-        await Task.Delay(TimeSpan.FromMilliseconds(300));
+        await Pause.ForAsync(TimeSpan.FromMilliseconds(300));
         return new Round(writes, elapsed, before, await silos.CountAsync());
 
         async Task CallAsync()
