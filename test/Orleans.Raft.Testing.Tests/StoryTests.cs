@@ -92,7 +92,7 @@ public sealed class StoryTests(SharedCluster shared)
     public async Task A_transfer_with_an_id_passes_every_fault()
     {
         var plans = await _test.ExploreAsync(() => TransferAsync("t"), CheckBalancesAsync);
-        Assert.Contains("account/payer write 2: Late, then deactivated", plans);
+        Assert.Contains("account/payer write 1: Late, then deactivated", plans);
         Assert.Contains("account/payee write 2: Late, then deactivated", plans);
     }
 

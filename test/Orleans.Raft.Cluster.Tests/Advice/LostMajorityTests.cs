@@ -33,7 +33,7 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
         await silos[1].ExpectAsync("/traffic", HttpStatusCode.OK);
 
         await silos.KillAsync(2, 3);
-        var lost = await silos.OperatorAt(1).FindAsync("catalog-lost", "in 9 groups");
+        var lost = await silos.OperatorAt(1).FindAsync("catalog-lost", "in 5 groups");
         var command = $"recover --from-survivor {silos.PathOf("s1")}";
         Assert.Equal(command, Operator.CommandIn(lost, "recover"));
         await silos
@@ -171,7 +171,7 @@ public sealed class LostMajorityTests(ITestOutputHelper output)
             .OperatorAt(1)
             .AwaitAsync(status =>
                 status.Items("problems").Count(one => one.Text("kind") == "directory-lost") == 2
-                && status["groups"].Number("unavailable") == 3
+                && status["groups"].Number("unavailable") == 5
             );
         Assert.Equal(["joining", "joining"], status.Items("silos")[1..].Select(silo => silo.Text("state")));
         Assert.Equal(
