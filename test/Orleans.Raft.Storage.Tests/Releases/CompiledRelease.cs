@@ -113,6 +113,7 @@ internal sealed partial class CompiledRelease
             .AddLogging()
             .AddSerializer(serializer => serializer.AddAssembly(_assembly))
             .Configure<TypeManifestOptions>(manifest => manifest.AllowedTypes.UnionWith(serializable))
+            .PostConfigure<TypeManifestOptions>(SharedStackCodec.ReplaceIn)
             .AddSingleton<TypeResolver>(new Resolver(_assembly))
             .BuildServiceProvider();
     }

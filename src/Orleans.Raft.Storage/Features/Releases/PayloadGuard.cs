@@ -275,8 +275,6 @@ internal sealed partial class PayloadGuard(Release release, GroupRouter router, 
                     + "value in a member of the type object as a JsonElement: declare the value's type, or store the "
                     + "result of JsonSerializer.SerializeToElement. Two keys must differ in more than half a surrogate "
                     + "pair.",
-            OrleansGrainStorageSerializer => "Two members must not share a Stack<T>, and two keys must differ in more "
-                + "than half a surrogate pair.",
             _ => "Two keys must differ in more than half a surrogate pair.",
         };
 

@@ -10,6 +10,7 @@ using Orleans.Raft.Storage.Backup;
 using Orleans.Raft.Storage.Records;
 using Orleans.Raft.Storage.Rows;
 using Orleans.Raft.Storage.States;
+using Orleans.Serialization.Configuration;
 using Orleans.Storage;
 
 namespace Orleans.Raft.Storage.Provider;
@@ -22,6 +23,7 @@ internal static class StateRegistration
         services.TryAddSingleton<HotStateTracker>();
         services.TryAddSingleton(static _ => BaseCache.ForMemory(Platform.Current.MemoryBytes));
         services.TryAddSingleton<SiloSerializers>();
+        services.PostConfigure<TypeManifestOptions>(SharedStackCodec.ReplaceIn);
         services.AddPart(name, CreateRouter);
         services.AddPart(name, CreateSerializers);
         services.AddPart<ISerializersById>(name, static parts => parts.Serializers);

@@ -138,12 +138,7 @@ internal sealed class BinaryContract(IGrainStorageSerializer serializer, StateSh
                 Part("0:2{key}", arguments[0]),
                 Part("0:2{value}", arguments[1])
             ),
-
-            // A stack that two members share can't be read (dotnet/orleans#11774).
-            _ when definition == typeof(Stack<>) => Built(definition.Name, Part("0:1[]", arguments[0])) with
-            {
-                IsExact = false,
-            },
+            _ when definition == typeof(Stack<>) => Built(definition.Name, Part("0:1[]", arguments[0])),
             _ when definition == typeof(KeyValuePair<,>) => Built(
                 definition.Name,
                 Part("0:0", arguments[0]),
