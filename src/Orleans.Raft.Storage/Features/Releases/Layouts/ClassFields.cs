@@ -67,7 +67,7 @@ internal sealed class ClassFields
             .SelectMany(one => Own(one).DefaultIfEmpty(one))
             .ToHashSet();
         var unstored = fields
-            .Where(one => !touched.Contains(one) && StateComparison.IsOfApplication(type) && !IsConstant(one, varying))
+            .Where(one => !touched.Contains(one) && StateComparison.IsOfApplication(type) && !IsLockOrDelegate(one))
             .ToList();
         Temporary = [.. unstored.Where(one => !hooked.Contains(one) && IsTemporary(one, touched))];
         Upgraded = [.. hooked.Except(unstored)];
@@ -134,24 +134,12 @@ internal sealed class ClassFields
     private static bool IsExtensionData(FieldInfo field) =>
         StateShapes.AttributesOf(field).Any(static one => one.GetType().Name is "JsonExtensionDataAttribute");
 
-    // A lock, a delegate, or a plain value that each object begins with and keeps.
-    private static bool IsConstant(FieldInfo field, IReadOnlySet<string> varying) =>
-        field.FieldType.IsAssignableTo(typeof(Delegate))
-        || (
-            field.IsInitOnly
-            && !HoldsData(field)
-            && (
-                field.FieldType == typeof(object)
-                || field.FieldType.Namespace == typeof(Lock).Namespace
-                || (
-                    SimpleValues.IsSimple(field.FieldType)
-                    && !varying.Contains(StateComparison.NameOf(field))
-                    && field
-                        .DeclaringType!.GetConstructors(StateComparison.Own)
-                        .All(static one => one.GetParameters() is [])
-                )
-            )
-        );
+    private static bool IsLockOrDelegate(FieldInfo field)
+    {
+        var type = field.FieldType;
+        var mayBeLock = type == typeof(object) || type.Namespace == typeof(Lock).Namespace;
+        return type.IsAssignableTo(typeof(Delegate)) || (mayBeLock && !HoldsData(field));
+    }
 
     // A field that only a constructor sets to a plain value may be a constant, or follow from the stored members.
     private static bool HoldsData(FieldInfo field)
