@@ -24,7 +24,6 @@ internal sealed partial class ClusterCheck(
     private readonly RenameCheck _renames = new(release);
 
     // What the start has not found is not searched for again.
-    private readonly HashSet<SerializerId> _unneeded = [];
     private StateSearch? _search;
     private bool _hasListedTypes;
     private volatile bool _hasSearched;
@@ -96,22 +95,14 @@ internal sealed partial class ClusterCheck(
             return check;
         }
 
-        var searched = new List<SerializerId>();
-        await release.Writers.CheckAsync(check, writer, serializer =>
+        await release.Writers.CheckAsync(check, writer, search, serializer =>
         {
-            if (_unneeded.Contains(serializer))
-            {
-                return AsyncEnumerable.Empty<RaftStateId>();
-            }
-
-            searched.Add(serializer);
             LogSearchingAll(release.Provider, serializer);
             return _store.ListAsync(serializer, cancellationToken);
         });
         if (check.Refusal is null)
         {
-            _unneeded.UnionWith(searched);
-            await Selectors.CheckAsync(check, isRunning, cancellationToken);
+            await Selectors.CheckAsync(check, search, isRunning, cancellationToken);
         }
 
         if (release.Kinds.Count + Selectors.Codes.Count == 0 && history.ReleaseOf(host.Silo) is null)

@@ -27,7 +27,7 @@ internal sealed class HistoryChanges(Release release, GroupRouter router)
                 .Select(static one => new StoredPayload(one.SerializerId, Layout: 0, one.Payload))
         );
         var check = await release.CheckAsync(ReleaseHistory.Decode(encoded), writer, search);
-        await release.Writers.CheckAsync(check, writer, serializer =>
+        await release.Writers.CheckAsync(check, writer, search, serializer =>
             records()
                 .Where(one => one.SerializerId.IsVersionOf(serializer))
                 .Select(static one => new RaftStateId(one.GrainId, one.StateName))

@@ -47,8 +47,6 @@ internal sealed partial class SelectorCheck(
     private static readonly TimeSpan QueryLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    private readonly HashSet<LocalIndex> _verified = [];
-
     /// <summary>Each index, as its id and the hash of its code.</summary>
     public Dictionary<LocalIndex, string> Codes =>
         field ??= indexes
@@ -66,9 +64,15 @@ internal sealed partial class SelectorCheck(
 
     /// <summary>Runs the selectors on the stored states if their code is not recorded.</summary>
     /// <param name="check">Gets the refusals.</param>
+    /// <param name="search">Knows which indexes were compared already.</param>
     /// <param name="isRunning">Whether the release has passed this check before, and has not been replaced.</param>
     /// <param name="cancellationToken">Ends the check.</param>
-    public async Task CheckAsync(ReleaseCheck check, bool isRunning, CancellationToken cancellationToken)
+    public async Task CheckAsync(
+        ReleaseCheck check,
+        StateSearch search,
+        bool isRunning,
+        CancellationToken cancellationToken
+    )
     {
         var known = check.History.Selectors ?? [];
         var next = known.ToList();
@@ -77,17 +81,15 @@ internal sealed partial class SelectorCheck(
             try
             {
                 // This uses no cursors. They turn the state feed on, which a release that is refused must not do.
+                var keys = Disputes[index.Id].Keys;
                 if (
                     !isRunning
-                    && !_verified.Contains(index)
-                    && await Disputes[index.Id].Keys.FindDifferentAsync(cancellationToken) is { } grain
+                    && await search.FindOnceAsync(code, () => keys.FindDifferentAsync(cancellationToken)) is { } grain
                 )
                 {
                     check.Refusals.Add(Explain(index, grain));
                     return;
                 }
-
-                _verified.Add(index);
             }
             catch (Exception exception) when (IsOutage(exception) && OthersThan(code, known) is [])
             {

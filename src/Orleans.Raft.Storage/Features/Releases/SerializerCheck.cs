@@ -38,10 +38,12 @@ internal sealed class SerializerCheck(Release release, IReadOnlySet<string> grai
     /// <summary>Adds its result to that of the classes.</summary>
     /// <param name="check">The result of the classes.</param>
     /// <param name="writer">The serializer with which this release writes.</param>
+    /// <param name="search">Knows which serializers were looked for already.</param>
     /// <param name="writtenBy">Lists the stored states that a serializer has written.</param>
     public async Task CheckAsync(
         ReleaseCheck check,
         StateSerializer writer,
+        StateSearch search,
         Func<SerializerId, IAsyncEnumerable<RaftStateId>> writtenBy
     )
     {
@@ -57,7 +59,7 @@ internal sealed class SerializerCheck(Release release, IReadOnlySet<string> grai
             .ToArray();
         foreach (var serializer in missing.Select(static one => new SerializerId(one.Serializer)).Distinct())
         {
-            await foreach (var state in writtenBy(serializer).Where(one => IsNeeded(one, serializer)))
+            if (await search.FindOnceAsync($"{serializer.Value}", () => FindAsync(serializer)) is { } state)
             {
                 check.Refusals.Add(Explain(state, serializer));
                 return;
@@ -66,6 +68,16 @@ internal sealed class SerializerCheck(Release release, IReadOnlySet<string> grai
 
         var history = check.History.WithWriters(check.History.AllWriters.Except(missing));
         check.History = Add(history, [writer.SerializerId]);
+
+        async Task<RaftStateId?> FindAsync(SerializerId serializer)
+        {
+            await foreach (var state in writtenBy(serializer).Where(one => IsNeeded(one, serializer)))
+            {
+                return state;
+            }
+
+            return null;
+        }
     }
 
     private static string ClassOf(RaftStateId state) => $"{GrainClasses.DefinitionOf(state.GrainId.Type)}";

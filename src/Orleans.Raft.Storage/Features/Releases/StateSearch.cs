@@ -18,6 +18,24 @@ internal sealed class StateSearch(Func<KindName, IAsyncEnumerable<StoredPayload>
     public async Task<bool> AnyAsync(KindName kind, string name, Func<StoredPayload, bool> test) =>
         await FindAsync(kind, [name], one => test(one) ? [name] : []) is not [];
 
+    /// <summary>Runs a search that has its own listing, unless one of that name has already found nothing.</summary>
+    public async Task<T?> FindOnceAsync<T>(string name, Func<Task<T?>> find)
+        where T : struct
+    {
+        if (_absent.Contains((default, name)))
+        {
+            return null;
+        }
+
+        var first = await find();
+        if (first is null)
+        {
+            _absent.Add((default, name));
+        }
+
+        return first;
+    }
+
     /// <summary>Those of some changes by which stored states are affected.</summary>
     /// <param name="kind">The kind of state.</param>
     /// <param name="changes">The names of the changes.</param>
