@@ -64,6 +64,7 @@ internal sealed partial class RaftSilo
         Router = NewRouter();
         Channels = new ChannelHub(settings.Clock, Router, Router);
         Peers = new PeerClient(settings, members, peers, AnswerItselfAsync);
+        DirectReads = new DirectReads(settings, groups, Channels, Peers);
         Catalog = new CatalogView(settings, members, Peers, progress);
         Successors = new Successors(settings, members, Channels);
         Links = new LinkMonitor(settings, members, Channels, Peers, groups, Successors);
@@ -133,6 +134,9 @@ internal sealed partial class RaftSilo
 
     /// <summary>Sends requests to other silos.</summary>
     public PeerClient Peers { get; }
+
+    /// <summary>Confirms reads without the replicas' loops.</summary>
+    public DirectReads DirectReads { get; }
 
     /// <summary>Finds links that are cut.</summary>
     public LinkMonitor Links { get; }
@@ -372,6 +376,11 @@ internal sealed partial class RaftSilo
             var reason = ProtocolVersions.Describe(request.Silo, request.Protocol);
             Router.Refused(request.Silo, DropReason.OtherProtocol, reason);
             return new PeerAnswer { Bootstrap = Bootstrapper.RefuseProtocol(_settings.Silo) };
+        }
+
+        if (request.Terms is not null)
+        {
+            return DirectReads.Answer(request);
         }
 
         _members.Heard(request.Silo, request.Address);

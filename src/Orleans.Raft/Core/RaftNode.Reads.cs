@@ -6,7 +6,10 @@ namespace Orleans.Raft.Core;
 public sealed partial class RaftNode
 {
     // Compares indexes, not terms: a group's initial snapshot may carry the first leader's term.
-    private bool HasCommittedInTerm => _log.Committed >= _ownFirstIndex;
+    internal bool HasCommittedInTerm => _log.Committed >= _ownFirstIndex;
+
+    /// <summary>True when this replica and another one are a quorum without any third.</summary>
+    internal bool IsQuorumWith(ReplicaId other) => _tracker.IsQuorum(Id, other);
 
     /// <summary>
     /// Thesis §6.4. A leader handles the read. A follower asks the leader for the read index and reads its own state

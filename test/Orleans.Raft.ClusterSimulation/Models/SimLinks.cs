@@ -15,7 +15,7 @@ internal sealed class SimLinks(SimSilo own, SiloDirectory silos) : ISiloLinks
         var target = _cluster.Processes[
             silos.Find(peer) ?? throw new RaftUnavailableException($"No address of the silo {peer} is known yet.")
         ];
-        if (_cluster.Network.WithoutBatches.Contains(own.Machine))
+        if (_cluster.Network.WithoutBatches.Contains(own.Machine) || _cluster.Network.Deaf.Contains(target.Machine))
         {
             return;
         }

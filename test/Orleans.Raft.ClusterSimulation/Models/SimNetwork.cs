@@ -17,6 +17,9 @@ internal sealed class SimNetwork(World world, Mix mix)
     /// <summary>Silos whose batches are lost, while their requests and answers arrive.</summary>
     public HashSet<SimMachine> WithoutBatches { get; } = [];
 
+    /// <summary>Silos that get no batches, while requests and answers reach them.</summary>
+    public HashSet<SimMachine> Deaf { get; } = [];
+
     /// <summary>Silos that don't know the request for their clock, as in release 0.2.0.</summary>
     public HashSet<SimMachine> WithoutClock { get; } = [];
 

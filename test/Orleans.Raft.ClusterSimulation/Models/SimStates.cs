@@ -104,7 +104,7 @@ internal sealed class SimStates(SimMachine machine)
 
     public bool TryGetCached(long generation, ReadOnlySpan<byte> key, out byte[]? row)
     {
-        var isCached = _world.Random.Percent(70);
+        var isCached = !IsSlow || _world.Random.Percent(70);
         row = isCached ? Get(generation, key) : null;
         return isCached;
     }

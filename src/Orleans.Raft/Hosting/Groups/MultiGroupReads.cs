@@ -10,8 +10,8 @@ namespace Orleans.Raft.Hosting;
 /// <remarks>
 /// <para>
 /// A read needs two things: proof that the replica has applied every acknowledged write, and the rows. For the proof, a
-/// round sends an ordinary read with an empty query, the <b>probe</b>, to each of the groups. They leave
-/// together, so their Raft messages share the channels' batches. Reads that arrive during a round share the next one. A
+/// round sends a read without a query, the <b>probe</b>, to each of the groups. They leave
+/// together, so they share their messages to the other silos. Reads that arrive during a round share the next one. A
 /// round costs more than a short query, so it lasts until its short queries have their rows, and more reads share each.
 /// </para>
 /// <para>
@@ -155,12 +155,11 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
         }
     }
 
-    private static async Task<bool> ProbeAsync(OwnReplica own)
+    private async Task<bool> ProbeAsync(OwnReplica own)
     {
-        var answer = await own
-            .Group.Client.ReadOnAsync(ReadOnlyMemory<byte>.Empty, ReplicaId.None, veto: null, CancellationToken.None)
-            .ConfigureAwait(false);
-        return answer.By == own.Replica.Id && own.Group.Replica == own.Replica;
+        var group = raft.Groups.Get(own.Replica.Group);
+        return await group.ConfirmAsync(own.Group, own.Replica).ConfigureAwait(false)
+            && own.Group.Replica == own.Replica;
     }
 
     private List<OwnReplica> Find(IReadOnlyList<RaftGroupId> groups)
@@ -236,7 +235,7 @@ internal sealed class MultiGroupReads(IFeatureHost raft)
 
     private async Task RunAsync(Round round)
     {
-        var probes = round.Replicas.ToDictionary(static one => one.Key, static one => ProbeAsync(one.Value));
+        var probes = round.Replicas.ToDictionary(static one => one.Key, one => ProbeAsync(one.Value));
         round.Probes.SetResult(probes);
         await ((Task)Task.WhenAll(probes.Values)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Task.WhenAll(round.Queries)

@@ -18,6 +18,8 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
 
     private bool IsRefused => IsEmptied && !EmptiedGroups.IsInRestore;
 
+    private DirectReads DirectReads => raft.Opened.DirectReads;
+
     // Null unless a request can be sent at once.
     private GroupRuntime? Serving => _runtime is { IsReplaced: false } runtime && !IsRefused ? runtime : null;
 
@@ -67,10 +69,43 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         ReadOnlyMemory<byte> query,
         RaftReadOptions options,
         CancellationToken cancellationToken
-    ) =>
-        Serving is { } runtime && options != RaftReadOptions.Local && !RaftActivities.IsObserved
-            ? new(runtime.Client.ReadAsync(query, isElsewhere: false, ReadVeto, cancellationToken))
-            : FindAndReadAsync(query, options, cancellationToken);
+    )
+    {
+        if (Serving is not { } runtime || options is RaftReadOptions.Local || RaftActivities.IsObserved)
+        {
+            return FindAndReadAsync(query, options, cancellationToken);
+        }
+
+        return FindDirect(runtime, query) is { } replica
+            ? ReadDirectlyAsync(runtime, replica, query, cancellationToken)
+            : new(runtime.Client.ReadAsync(query, isElsewhere: false, ReadVeto, cancellationToken));
+    }
+
+    // The own replica, if a direct read of it is worth trying.
+    private Replica? FindDirect(GroupRuntime runtime, ReadOnlyMemory<byte> query) =>
+        runtime.Replica is { } replica && DirectReads.IsPromising(runtime, replica) && replica.MayQueryDirectly(query)
+            ? replica
+            : null;
+
+    private async ValueTask<ReadOnlyMemory<byte>> ReadDirectlyAsync(
+        GroupRuntime runtime,
+        Replica replica,
+        ReadOnlyMemory<byte> query,
+        CancellationToken cancellationToken
+    )
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        var began = runtime.Client.Now;
+
+        // The caller's scheduler runs the query, so that one slow query holds up no other.
+        var isConfirmed = await DirectReads.ConfirmAsync(runtime, replica).WaitAsync(cancellationToken);
+        if (isConfirmed && Serving == runtime && DirectReads.TryQuery(runtime, replica, query, began, out var answer))
+        {
+            return answer;
+        }
+
+        return await FindAndReadAsync(query, RaftReadOptions.Linearizable, cancellationToken);
+    }
 
     private async ValueTask<ReadOnlyMemory<byte>> FindAndReadAsync(
         ReadOnlyMemory<byte> query,
@@ -140,7 +175,37 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
     )
     {
         var runtime = await FindServingAsync(cancellationToken);
+        if (replica.IsNone && FindDirect(runtime, query) is { } own)
+        {
+            var began = runtime.Client.Now;
+            var isConfirmed = await DirectReads.ConfirmAsync(runtime, own).WaitAsync(cancellationToken);
+            if (isConfirmed && Serving == runtime && DirectReads.TryQuery(runtime, own, query, began, out var answer))
+            {
+                return new ReplicaAnswer(own.Id, answer);
+            }
+        }
+
         return await runtime.Client.ReadOnAsync(query, replica, ReadVeto, cancellationToken);
+    }
+
+    /// <summary>Whether this silo's replica has applied every write that was acknowledged before the call.</summary>
+    /// <exception cref="RaftException">No replica could answer.</exception>
+    public async Task<bool> ConfirmAsync(GroupRuntime runtime, Replica own)
+    {
+        var began = runtime.Client.Now;
+        if (DirectReads.IsPromising(runtime, own) && await DirectReads.ConfirmAsync(runtime, own).ConfigureAwait(false))
+        {
+            runtime.Client.OnDirectRead(began);
+            return true;
+        }
+
+        var probe = runtime.Client.ReadOnAsync(
+            ReadOnlyMemory<byte>.Empty,
+            ReplicaId.None,
+            veto: null,
+            CancellationToken.None
+        );
+        return (await probe.ConfigureAwait(false)).By == own.Id;
     }
 
     /// <inheritdoc/>

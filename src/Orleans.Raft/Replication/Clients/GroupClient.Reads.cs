@@ -8,6 +8,28 @@ namespace Orleans.Raft.Replication;
 /// (docs/safety/reads.md#lagging-reads).</content>
 internal sealed partial class GroupClient
 {
+    /// <summary>False while each read must pass this client, which may refuse it; roughly, from any thread.</summary>
+    public bool TakesDirectReads => _givenUpReason is null && !IsCrowded;
+
+    /// <summary>The time by which it measures requests.</summary>
+    public TimeSpan Now => _clock.Now;
+
+    /// <summary>Counts a read that the silo's replica has answered without this client.</summary>
+    public void OnDirectRead(TimeSpan began)
+    {
+        lock (_gate)
+        {
+            var took = _clock.Now - began;
+            _done.Reads++;
+            _settings.Calls?.OnDone(_group, isWrite: false);
+            Measure(isWrite: false, "done", took);
+            if (!Pacer.IsBackground)
+            {
+                _settings.Latencies?.Add(took);
+            }
+        }
+    }
+
     /// <summary>Answers a query from a state that holds every write acknowledged before the call.</summary>
     public Task<ReadOnlyMemory<byte>> ReadAsync(ReadOnlyMemory<byte> query, CancellationToken cancellationToken) =>
         ReadAsync(query, isElsewhere: false, veto: null, cancellationToken);

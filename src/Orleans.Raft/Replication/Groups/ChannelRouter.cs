@@ -186,7 +186,8 @@ internal sealed partial class ChannelRouter(
     private void DeliverToReplica(string peer, GroupRuntime group, in ChannelItem item)
     {
         var id = group.Descriptor.Id;
-        if (!item.From.IsNone && check(group.Descriptor, item, _processes.GetValueOrDefault(peer)) is { } reason)
+        var source = _processes.GetValueOrDefault(peer);
+        if (!item.From.IsNone && check(group.Descriptor, item, source) is { } reason)
         {
             var isRemoved = group.Descriptor.Removed.Contains(item.From);
             Refused(
@@ -195,18 +196,14 @@ internal sealed partial class ChannelRouter(
                 $"{id} from replica {item.From}, {reason}"
             );
         }
-        else if (
-            item.Kind is ChannelItemKind.Propose
-            && _processes.GetValueOrDefault(peer).Address is { } address
-            && IsDeadAt(address)
-        )
+        else if (item.Kind is ChannelItemKind.Propose && source.Address is { } address && IsDeadAt(address))
         {
             // Another silo may have taken its work over (docs/safety/backups.md#batches). No answer would reach it.
             Refused(peer, DropReason.DeadProcess, $"{id} commands of {address}, which was declared dead");
         }
         else if (group.Replica is { } replica)
         {
-            replica.Post(new ReplicaWork(ReplicaWorkKind.Item, Silo: peer, Item: item));
+            replica.Post(new ReplicaWork(ReplicaWorkKind.Item, Silo: peer, Payload: source.Address, Item: item));
         }
         else
         {

@@ -72,6 +72,9 @@ internal sealed class GroupRuntime : IGroupRoutes
     /// <summary>The silo has given up its stores, and knows the group as another object now.</summary>
     public bool IsReplaced { get; set; }
 
+    /// <summary>Until then, reads don't try to do without the replica's loop. Set by any thread.</summary>
+    public TimeSpan DirectFrom { get; set; } = TimeSpan.MinValue;
+
     /// <inheritdoc/>
     public ReplicaId Local => Replica?.Id ?? ReplicaId.None;
 

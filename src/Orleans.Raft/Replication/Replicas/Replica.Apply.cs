@@ -130,7 +130,7 @@ internal sealed partial class Replica
 
         if (_checksumId != default)
         {
-            _applied = Math.Max(_applied, _executed);
+            Volatile.Write(ref _applied, Math.Max(_applied, _executed));
             ChecksumEntries.Take(_checksumId, _state, _applied);
             _checksumId = default;
             _interrupted = message;
@@ -140,13 +140,13 @@ internal sealed partial class Replica
         if (_applyBlockedReason is not null)
         {
             // Only the entries before the blocking one count as applied.
-            _applied = Math.Max(_applied, _executed);
+            Volatile.Write(ref _applied, Math.Max(_applied, _executed));
             return;
         }
 
         if (message.Entries.Count > 0)
         {
-            _applied = Math.Max(_applied, message.Entries[^1].Index);
+            Volatile.Write(ref _applied, Math.Max(_applied, message.Entries[^1].Index));
             Silo.Metrics.Applied(Group.Name, _context.Clock.Now - _applyingSince);
         }
 
@@ -317,6 +317,7 @@ internal sealed partial class Replica
             return;
         }
 
+        Publish();
         foreach (var peer in Node.Status().Peers.Where(peer => peer.Id != Id))
         {
             var heartbeat = new Message

@@ -133,6 +133,7 @@ internal sealed partial class Replica
 
     private void EndWork()
     {
+        _standing = null;
         if (_tasks is { } tasks)
         {
             // What was applied is committed, and stays so whatever ends this replica.

@@ -18,6 +18,7 @@ internal sealed partial class Replica
         {
             var ready = Node.Ready();
             _context.Readies++;
+            Publish();
             if (ready.SoftState is { } soft)
             {
                 OnSoftState(soft);
@@ -140,7 +141,7 @@ internal sealed partial class Replica
         try
         {
             var stored = _state.Load(install.Generation);
-            _applied = stored.Position.Index;
+            Volatile.Write(ref _applied, stored.Position.Index);
             Configure(stored.ConfState);
             ReplicaEvents.LogInstalled(_context.Logger, Group, Id, Node.Term, stored.Position);
         }

@@ -7,7 +7,7 @@ namespace Orleans.Raft.Replication;
 /// for.</content>
 internal sealed partial class Replica
 {
-    private void OnItem(string silo, in ChannelItem item)
+    private void OnItem(string silo, in ChannelItem item, string? address)
     {
         if (item.To != Id)
         {
@@ -23,7 +23,7 @@ internal sealed partial class Replica
 
         try
         {
-            Take(silo, item);
+            Take(silo, item, address);
         }
         catch (WireFormatException exception)
         {
@@ -31,7 +31,7 @@ internal sealed partial class Replica
         }
     }
 
-    private void Take(string silo, in ChannelItem item)
+    private void Take(string silo, in ChannelItem item, string? address)
     {
         switch (item.Kind)
         {
@@ -39,7 +39,7 @@ internal sealed partial class Replica
                 OnSleepItem(silo, item);
                 return;
             case ChannelItemKind.Message:
-                OnMessage(silo, item, item.ReadMessage());
+                OnMessage(silo, item, item.ReadMessage(), address);
                 break;
             case ChannelItemKind.Propose:
                 WakeUp(isLeaderLost: false);
@@ -84,7 +84,7 @@ internal sealed partial class Replica
         }
     }
 
-    private void OnMessage(string silo, in ChannelItem item, Message message)
+    private void OnMessage(string silo, in ChannelItem item, Message message, string? address)
     {
         // A leader or candidate of a newer configuration than this replica knows is listened to all the same
         // (docs/safety/history.md#replica-numbers).
@@ -128,6 +128,7 @@ internal sealed partial class Replica
             WakeUp(isLeaderLost: false, wokenBy: silo);
         }
 
+        peer.Address = address;
         ReportLostEntries(message);
         if (item.From == Node.Leader)
         {

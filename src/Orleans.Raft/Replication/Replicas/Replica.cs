@@ -368,7 +368,7 @@ internal sealed partial class Replica : IReplicaLoop
         switch (work.Kind)
         {
             case ReplicaWorkKind.Item:
-                OnItem(work.Silo!, work.Item);
+                OnItem(work.Silo!, work.Item, (string?)work.Payload);
                 break;
             case ReplicaWorkKind.Propose:
                 WakeUp(isLeaderLost: false);

@@ -14,6 +14,9 @@ internal sealed class ReplicaPeer(ReplicaId id, string silo)
     /// <summary>The incarnation that sent last.</summary>
     public ReplicaIncarnation Incarnation { get; set; }
 
+    /// <summary>The address of the process that sent last; null before its first message.</summary>
+    public string? Address { get; set; }
+
     /// <summary>The last Ready of which the channel refused entries for it.</summary>
     public long RefusedIn { get; set; }
 

@@ -43,7 +43,7 @@ internal enum ReplicaWorkKind : byte
 /// <summary>One thing posted to a replica.</summary>
 /// <param name="Kind">Decides which of the other parameters are used.</param>
 /// <param name="Silo">The silo it comes from or is about; null for this one.</param>
-/// <param name="Payload">An object of the kind.</param>
+/// <param name="Payload">An object of the kind. With an item, the address of the process that has sent it.</param>
 /// <param name="Item">The item of a channel.</param>
 /// <param name="Number">Request number of a read.</param>
 /// <param name="Data">A proposal's or query's bytes.</param>

@@ -32,6 +32,11 @@ internal sealed class GenerationRows(
     /// <summary>What earlier queries have computed from these rows.</summary>
     public KeptRanges Kept { get; private init; }
 
+    /// <summary>The latest rows, for a thread that must not wait for the disk. Reading any other row throws.</summary>
+    public GenerationRows Cached => field ??= new(store, generation, state) { Cache = store as IBackgroundRowReads };
+
+    private IBackgroundRowReads? Cache { get; init; }
+
     /// <summary>Runs a query on rows that are of one moment.</summary>
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
     {
@@ -88,6 +93,13 @@ internal sealed class GenerationRows(
 
         var stored = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
         StateKeys.WriteUser(stored, key);
+        if (Cache is not null)
+        {
+            return Cache.TryGetCached(generation, stored, out var row)
+                ? row
+                : throw new StateElsewhereException("the row is not in the cache");
+        }
+
         return view is null ? store.Get(generation, stored) : view.Get(stored);
     }
 

@@ -178,6 +178,28 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         return base.QueryAsync(query);
     }
 
+    /// <summary>Whether a query is short, and may run on any thread.</summary>
+    public bool MayQueryDirectly(ReadOnlyMemory<byte> query) =>
+        _projected is null && Keyed?.ReachOf(query) is QueryScope.Row or QueryScope.Ranges;
+
+    /// <summary>Answers such a query on any thread. False if it would need the disk, or has failed.</summary>
+    public bool TryQueryCached(GenerationRows rows, ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> answer)
+    {
+        try
+        {
+            answer = Keep(
+                Keyed!.ReachOf(query) is QueryScope.Row ? _machine.Query(rows.Cached, query) : QueryRanges(rows, query)
+            );
+            return true;
+        }
+        catch (Exception)
+        {
+            // A row is not in the cache. Or the loop meets the same error, and reports it or names another replica.
+            answer = default;
+            return false;
+        }
+    }
+
     /// <inheritdoc/>
     public override Task LoadRowsAsync(ReadOnlySpan<Entry> entries) =>
         _cold?.LoadAsync(Generation, entries, MayKeepRows ? _loaded ??= new() : null, WriteHints) ?? Task.CompletedTask;
@@ -438,6 +460,9 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
             () => !_isStopped && ReferenceEquals(_place, place)
         );
     }
+
+    private ReadOnlyMemory<byte> QueryRanges(GenerationRows rows, ReadOnlyMemory<byte> query) =>
+        GenerationRows.AtOneMoment([rows], now => _machine.Query(now[0], query), isCachedOnly: true);
 
     // A copy, since a state machine may give its next answer from the same buffer.
     private ReadOnlyMemory<byte> Keep(ReadOnlyMemory<byte> answer) =>
