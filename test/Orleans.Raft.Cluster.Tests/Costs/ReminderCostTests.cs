@@ -21,6 +21,7 @@ public sealed class ReminderCostTests(ITestOutputHelper output) : IAsyncLifetime
     private readonly TemporaryDirectory _data = new();
     private SiloSet _silos = null!;
     private IReminderTable[] _tables = null!;
+    private int _questions;
 
     public async Task InitializeAsync()
     {
@@ -33,6 +34,7 @@ public sealed class ReminderCostTests(ITestOutputHelper output) : IAsyncLifetime
                     )
                 )
                 .AddRaftEngine()
+                .AddOutgoingGrainCallFilter(CountAsync)
                 .UseRaftReminderService(static options => options.Groups = 3)
         );
         await _silos.StartAsync(0, 1, 2);
@@ -70,7 +72,9 @@ public sealed class ReminderCostTests(ITestOutputHelper output) : IAsyncLifetime
     [Fact]
     public async Task A_refresh_by_all_silos_takes_no_log_write_and_less_than_two_messages_a_range()
     {
-        var cost = await Counts.OfCallsAsync(output, 50, async _ =>
+        const int Calls = 50;
+        var before = _questions;
+        var cost = await Counts.OfCallsAsync(output, Calls, async _ =>
         {
             var read = await Task.WhenAll(
                 Enumerable.Range(0, Ranges).Select(range => _tables[range % 3].ReadRows(End(range), End(range + 1)))
@@ -80,9 +84,22 @@ public sealed class ReminderCostTests(ITestOutputHelper output) : IAsyncLifetime
 
         // What idle groups write now and then is taken off, and can be more than there was.
         Assert.True(cost.LogWrites < 0.5, $"{cost}");
-        Assert.InRange(cost.Messages, 1, 2 * Ranges);
+
+        // Direct reads pass no channel. Each question has an answer, and as many refreshes again have warmed up.
+        var direct = 2.0 * (_questions - before) / (2 * Calls);
+        Assert.InRange(Math.Max(0, cost.Messages) + direct, 1, 2 * Ranges);
 
         static uint End(int range) => (uint)((ulong)(range % Ranges) * uint.MaxValue / Ranges);
+    }
+
+    private Task CountAsync(IOutgoingGrainCallContext call)
+    {
+        if (call.MethodName == nameof(Raft.Hosting.IRaftEndpoint.AskAsync))
+        {
+            Interlocked.Increment(ref _questions);
+        }
+
+        return call.Invoke();
     }
 
     private Task UpsertAsync(int callers, int count) =>

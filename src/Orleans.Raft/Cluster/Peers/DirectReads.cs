@@ -33,6 +33,9 @@ internal sealed class DirectReads(
     // Further reads go to their group clients, which reject them in an overload.
     private const int MaxInRound = 1024;
 
+    // Each restart of a silo leaves one behind. A forgotten lane still ends its rounds.
+    private const int MaxLanes = 1024;
+
     // In place of a commit index: no replica has applied so much.
     private const long Unconfirmed = long.MaxValue;
 
@@ -97,18 +100,16 @@ internal sealed class DirectReads(
         GroupRuntime group,
         Replica replica,
         ReadOnlyMemory<byte> query,
-        TimeSpan began,
         out ReadOnlyMemory<byte> answer
     )
     {
-        if (!replica.TryQueryDirectly(query, out answer))
+        if (replica.TryQueryDirectly(query, out answer))
         {
-            group.DirectFrom = Now + GroupPause;
-            return false;
+            return true;
         }
 
-        group.Client.OnDirectRead(began);
-        return true;
+        group.DirectFrom = Now + GroupPause;
+        return false;
     }
 
     /// <summary>Answers another silo's round.</summary>
@@ -158,12 +159,7 @@ internal sealed class DirectReads(
     {
         foreach (var partner in channels.NetworkDelay.Places == 0 ? standing.Partners : [])
         {
-            if (!_lanes.TryGetValue(partner.Silo, out var lane) || lane.Address != partner.Address)
-            {
-                lane = new Lane(partner.Address);
-                _lanes[partner.Silo] = lane;
-            }
-
+            var lane = LaneTo(partner.Address);
             if (Now >= lane.OpenFrom && channels.IsAlive(partner.Silo))
             {
                 return lane;
@@ -171,6 +167,21 @@ internal sealed class DirectReads(
         }
 
         return null;
+    }
+
+    private Lane LaneTo(string address)
+    {
+        if (_lanes.TryGetValue(address, out var lane))
+        {
+            return lane;
+        }
+
+        if (_lanes.Count >= MaxLanes)
+        {
+            _lanes.Clear();
+        }
+
+        return _lanes.GetOrAdd(address, new Lane(address));
     }
 
     // Behind the pool's other work, which mostly brings further reads.

@@ -99,8 +99,9 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
 
         // The caller's scheduler runs the query, so that one slow query holds up no other.
         var isConfirmed = await DirectReads.ConfirmAsync(runtime, replica).WaitAsync(cancellationToken);
-        if (isConfirmed && Serving == runtime && DirectReads.TryQuery(runtime, replica, query, began, out var answer))
+        if (isConfirmed && Serving == runtime && DirectReads.TryQuery(runtime, replica, query, out var answer))
         {
+            runtime.Client.OnDirectRead(began, isOfSeries: false);
             return answer;
         }
 
@@ -179,8 +180,9 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         {
             var began = runtime.Client.Now;
             var isConfirmed = await DirectReads.ConfirmAsync(runtime, own).WaitAsync(cancellationToken);
-            if (isConfirmed && Serving == runtime && DirectReads.TryQuery(runtime, own, query, began, out var answer))
+            if (isConfirmed && Serving == runtime && DirectReads.TryQuery(runtime, own, query, out var answer))
             {
+                runtime.Client.OnDirectRead(began, isOfSeries: true);
                 return new ReplicaAnswer(own.Id, answer);
             }
         }
@@ -195,7 +197,7 @@ internal sealed class RaftGroup(RaftGroupId id, LocalRaft raft) : IRaftGroup, IR
         var began = runtime.Client.Now;
         if (DirectReads.IsPromising(runtime, own) && await DirectReads.ConfirmAsync(runtime, own).ConfigureAwait(false))
         {
-            runtime.Client.OnDirectRead(began);
+            runtime.Client.OnDirectRead(began, isOfSeries: true);
             return true;
         }
 

@@ -15,7 +15,9 @@ internal sealed partial class GroupClient
     public TimeSpan Now => _clock.Now;
 
     /// <summary>Counts a read that the silo's replica has answered without this client.</summary>
-    public void OnDirectRead(TimeSpan began)
+    /// <param name="began">When it was called.</param>
+    /// <param name="isOfSeries">Whether it is only a step of a call, and so shows no caller's latency.</param>
+    public void OnDirectRead(TimeSpan began, bool isOfSeries)
     {
         lock (_gate)
         {
@@ -23,7 +25,7 @@ internal sealed partial class GroupClient
             _done.Reads++;
             _settings.Calls?.OnDone(_group, isWrite: false);
             Measure(isWrite: false, "done", took);
-            if (!Pacer.IsBackground)
+            if (!isOfSeries && !Pacer.IsBackground)
             {
                 _settings.Latencies?.Add(took);
             }

@@ -33,9 +33,9 @@ internal sealed class GenerationRows(
     public KeptRanges Kept { get; private init; }
 
     /// <summary>The latest rows, for a thread that must not wait for the disk. Reading any other row throws.</summary>
-    public GenerationRows Cached => field ??= new(store, generation, state) { Cache = store as IBackgroundRowReads };
+    public GenerationRows Cached => field ??= new(store, generation, state) { IsCachedOnly = true };
 
-    private IBackgroundRowReads? Cache { get; init; }
+    private bool IsCachedOnly { get; init; }
 
     /// <summary>Runs a query on rows that are of one moment.</summary>
     public T AtOneMoment<T>(Func<GenerationRows, T> query)
@@ -43,6 +43,11 @@ internal sealed class GenerationRows(
         if (view is not null)
         {
             return query(this);
+        }
+
+        if (IsCachedOnly)
+        {
+            return AtOneMoment([this], now => query(now[0]), isCachedOnly: true);
         }
 
         var kept = KeptBeforeView();
@@ -76,8 +81,9 @@ internal sealed class GenerationRows(
     }
 
     /// <summary>Opens a view that stays open between queries.</summary>
-    /// <exception cref="StateElsewhereException">There are too many, or the replica stops.</exception>
-    public QueryView HoldView() => state.Views.Open(generation);
+    /// <exception cref="StateElsewhereException">There are too many, the replica stops, or these rows must not wait for the disk.</exception>
+    public QueryView HoldView() =>
+        IsCachedOnly ? throw new StateElsewhereException("a view may need the disk") : state.Views.Open(generation);
 
     /// <summary>Runs a query on the rows of such a view.</summary>
     /// <exception cref="StateElsewhereException">It was closed meanwhile.</exception>
@@ -93,9 +99,9 @@ internal sealed class GenerationRows(
 
         var stored = key.Length < ShortKey ? stackalloc byte[key.Length + 1] : new byte[key.Length + 1];
         StateKeys.WriteUser(stored, key);
-        if (Cache is not null)
+        if (IsCachedOnly && view is null && store is IBackgroundRowReads cache)
         {
-            return Cache.TryGetCached(generation, stored, out var row)
+            return cache.TryGetCached(generation, stored, out var row)
                 ? row
                 : throw new StateElsewhereException("the row is not in the cache");
         }
@@ -175,7 +181,7 @@ internal sealed class GenerationRows(
     }
 
     private GenerationRows In(IStateView now, KeptRanges kept = default) =>
-        new(store, generation, state, now) { Kept = kept };
+        new(store, generation, state, now) { Kept = kept, IsCachedOnly = IsCachedOnly };
 
     private KeptRanges KeptBeforeView()
     {

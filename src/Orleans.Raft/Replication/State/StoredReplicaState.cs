@@ -188,7 +188,9 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         try
         {
             answer = Keep(
-                Keyed!.ReachOf(query) is QueryScope.Row ? _machine.Query(rows.Cached, query) : QueryRanges(rows, query)
+                Keyed!.ReachOf(query) is QueryScope.Row
+                    ? _machine.Query(rows.Cached, query)
+                    : QueryAtOneMoment(rows.Cached, query)
             );
             return true;
         }
@@ -461,8 +463,8 @@ internal sealed class StoredReplicaState : ReplicaState, IScannedRows, IRowsOfGe
         );
     }
 
-    private ReadOnlyMemory<byte> QueryRanges(GenerationRows rows, ReadOnlyMemory<byte> query) =>
-        GenerationRows.AtOneMoment([rows], now => _machine.Query(now[0], query), isCachedOnly: true);
+    private ReadOnlyMemory<byte> QueryAtOneMoment(GenerationRows rows, ReadOnlyMemory<byte> query) =>
+        rows.AtOneMoment(now => _machine.Query(now, query));
 
     // A copy, since a state machine may give its next answer from the same buffer.
     private ReadOnlyMemory<byte> Keep(ReadOnlyMemory<byte> answer) =>
