@@ -317,7 +317,7 @@ internal sealed partial class Replica
             return;
         }
 
-        Publish();
+        _standing.Publish();
         foreach (var peer in Node.Status().Peers.Where(peer => peer.Id != Id))
         {
             var heartbeat = new Message

@@ -133,7 +133,7 @@ internal sealed partial class Replica
 
     private void EndWork()
     {
-        _standing = null;
+        _standing.Withdraw();
         if (_tasks is { } tasks)
         {
             // What was applied is committed, and stays so whatever ends this replica.

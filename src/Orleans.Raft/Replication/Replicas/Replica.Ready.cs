@@ -18,7 +18,7 @@ internal sealed partial class Replica
         {
             var ready = Node.Ready();
             _context.Readies++;
-            Publish();
+            _standing.Publish();
             if (ready.SoftState is { } soft)
             {
                 OnSoftState(soft);

@@ -19,6 +19,7 @@ internal sealed partial class Replica : IReplicaLoop
     private readonly AppendQueue _appends;
     private readonly LogCompaction _compaction;
     private readonly HandOver _handOver;
+    private readonly StandingPublisher _standing;
     private readonly SkippedCommands _skipped;
     private readonly ReplicaInbox _inbox = new();
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -91,6 +92,7 @@ internal sealed partial class Replica : IReplicaLoop
         _appends = new AppendQueue(_context);
         _compaction = new LogCompaction(_context, _state);
         _handOver = new HandOver(_context);
+        _standing = new StandingPublisher(_context);
         _skipped = new SkippedCommands(settings.Skipped);
         if (damage is not null)
         {
