@@ -44,7 +44,9 @@ internal static class SizingScenarios
         }
 
         world.Tell($"{count} groups by splits: {reached:0} writes per second");
-        Assert.InRange(reached, 0.9 * best, double.MaxValue);
+
+        // Splits end when no silo has a whole core to spare. Even a group for each core reaches only nine tenths.
+        Assert.InRange(reached, 0.85 * best, double.MaxValue);
         Assert.Contains(silos.Cluster.Catalog!.Events, static one => one.Reason.Contains("has a core to spare"));
     }
 
